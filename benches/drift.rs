@@ -29,7 +29,7 @@ const ONE_WAY_DELAY: Duration = Duration::from_millis(10);
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match args.first().map(String::as_str) {
-        Some("--floor") => baseline(&args[1..]),
+        Some("--floor") => run_baseline(&args[1..]),
         // `cargo test --benches` runs this binary without `--bench`.
         _ if !std::env::args().any(|arg| arg == "--bench") => {}
         _ => run_all(),
@@ -43,12 +43,12 @@ fn run_all() {
     let first_port = free_port_range();
     let spec = dir.path().join("fleet.toml");
     fs::write(&spec, spec_text(first_port, &version, dir.path())).unwrap();
-    let _fleet = start(&server, &spec, dir.path());
+    let _fleet = start_servers(&server, &spec, dir.path());
     wait_for_ports(first_port);
     println!("{:<10} {:>8} {:>8} {:>6} {:>12}", "between", "floor", "drift", "ratio", "CPU a node");
-    report("loopback", &version, first_port, &[], &spec);
+    measure_and_print("loopback", &version, first_port, &[], &spec);
     let (proxy_port, via) = start_proxies(first_port);
-    report("20 ms", &version, proxy_port, &via, &spec);
+    measure_and_print("20 ms", &version, proxy_port, &via, &spec);
     println!("\nTimes in ms of {SERVERS} servers, median of {ROUNDS}; CPU of the whole process in ms.");
 }
 
@@ -85,7 +85,7 @@ impl Drop for Fleet {
 }
 
 /// Renders the spec and starts every server with its file.
-fn start(server: &str, spec: &Path, dir: &Path) -> Fleet {
+fn start_servers(server: &str, spec: &Path, dir: &Path) -> Fleet {
     let out = dir.join("out");
     let rendered =
         cachewright().arg("render").arg(spec).arg("-o").arg(&out).stderr(Stdio::null()).status().unwrap();
@@ -117,7 +117,7 @@ fn cachewright() -> Command {
 
 /// Alternately times the baseline and `drift`, and prints one row of results. The baseline connects to the ports from
 /// `first_port` on.
-fn report(network: &str, version: &str, first_port: u16, via: &[String], spec: &Path) {
+fn measure_and_print(network: &str, version: &str, first_port: u16, via: &[String], spec: &Path) {
     let (mut baselines, mut drifts, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         let mut command = Command::new(std::env::current_exe().unwrap());
@@ -195,13 +195,13 @@ fn free_port_range_above(first_port: u16) -> u16 {
 fn proxy_connection(client: TcpStream, server_port: u16) {
     let Ok(server) = TcpStream::connect(("127.0.0.1", server_port)) else { return };
     let (back_in, back_out) = (server.try_clone().unwrap(), client.try_clone().unwrap());
-    thread::spawn(move || pump(back_in, back_out));
+    thread::spawn(move || forward_with_delay(back_in, back_out));
     thread::sleep(2 * ONE_WAY_DELAY);
-    pump(client, server);
+    forward_with_delay(client, server);
 }
 
 /// Forwards each chunk `ONE_WAY_DELAY` after it was read. Reading continues meanwhile, so the delays do not add up.
-fn pump(mut from: TcpStream, mut to: TcpStream) {
+fn forward_with_delay(mut from: TcpStream, mut to: TcpStream) {
     let (send, receive) = std::sync::mpsc::channel::<(Instant, Vec<u8>)>();
     let sender = thread::spawn(move || {
         for (due, bytes) in receive {
@@ -226,13 +226,13 @@ fn pump(mut from: TcpStream, mut to: TcpStream) {
 fn requests(version: &str) -> Vec<Request> {
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, version.parse().unwrap(), build);
-    let mut requests = vec![Request::Info, Request::Users, Request::Settings];
-    requests.extend(hidden_directives(&target).into_iter().map(Request::Setting));
+    let mut requests = vec![Request::Info, Request::AclList, Request::ConfigGetAll];
+    requests.extend(hidden_directives(&target).into_iter().map(Request::ConfigGet));
     requests
 }
 
 /// Queries all servers in parallel with the redis crate, and discards the replies.
-fn baseline(args: &[String]) {
+fn run_baseline(args: &[String]) {
     let first_port: u16 = args[0].parse().unwrap();
     let mut pipeline = redis::pipe();
     for request in requests(&args[1]) {

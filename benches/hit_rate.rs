@@ -18,7 +18,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use support::fleet::{cluster_nodes, join};
+use support::fleet::{cluster_nodes, join_into_cluster};
 use support::running_server::RunningServer;
 use support::servers::{Engine, Servers};
 
@@ -47,23 +47,23 @@ fn main() {
         return;
     }
     println!("| workload | | 0.5× | 0.75× | 1.5× | 2× | LFU | now |\n|---|---|--:|--:|--:|--:|--:|--:|");
-    for run in WORKLOADS.map(|workload| thread::spawn(move || rows(workload))) {
+    for run in WORKLOADS.map(|workload| thread::spawn(move || benchmark_workload(workload))) {
         print!("{}", run.join().unwrap());
     }
 }
 
-fn rows(workload: &str) -> String {
+fn benchmark_workload(workload: &str) -> String {
     let caches = CACHES.map(|(megabytes, policy)| {
         let lines = [format!("maxmemory {megabytes}mb"), format!("maxmemory-policy allkeys-{policy}")];
         if workload != "cluster" {
             return vec![Servers::get(Engine::Redis, "7.0").launch().lines(lines).start()];
         }
         let nodes = cluster_nodes(Servers::get(Engine::Valkey, "9"), 3, &[&lines[0], &lines[1]]);
-        join(&nodes);
+        join_into_cluster(&nodes);
         nodes
     });
     let (measured, predictions) = thread::scope(|scope| {
-        let load = scope.spawn(|| load(workload, &caches));
+        let load = scope.spawn(|| generate_load(workload, &caches));
         thread::sleep(WARM_UP);
         let predictions = [("one look", 1), ("5 minutes", MEASUREMENT.as_secs())]
             .map(|(name, time)| (name, predict(&caches[5], time)));
@@ -90,13 +90,13 @@ fn rows(workload: &str) -> String {
 fn predict(nodes: &[RunningServer], seconds: u64) -> Value {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
     command.args(["analyze", "--format=json", &format!("--for={seconds}s")]);
-    command.args(nodes.iter().map(|node| format!("--url={}", node.socket())));
+    command.args(nodes.iter().map(|node| format!("--url={}", node.socket_addr())));
     serde_json::from_slice::<Value>(&command.output().unwrap().stdout).unwrap()["deployments"][0]["prediction"].take()
 }
 
 /// Sends the same reads to all caches, and returns their hit rates after the warm-up.
-fn load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
-    let connect = |node: &RunningServer| BufReader::new(TcpStream::connect(node.socket()).unwrap());
+fn generate_load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
+    let connect = |node: &RunningServer| BufReader::new(TcpStream::connect(node.socket_addr()).unwrap());
     let mut connections = caches.each_ref().map(|nodes| nodes.iter().map(connect).collect::<Vec<_>>());
     // Enough reads that keys survive about 40 seconds.
     let per_tick = match workload {
@@ -110,20 +110,24 @@ fn load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
         thread::sleep((TICK * tick).saturating_sub(start.elapsed()));
         let mut keys = vec![Vec::new(); caches[0].len()];
         for read in tick * per_tick..(tick + 1) * per_tick {
-            let key = key(workload, read, &mut random);
+            let key = next_key(workload, read, &mut random);
             keys[slot(key) * caches[0].len() / 16_384].push(key);
         }
         let weight = u32::from(TICK * tick >= WARM_UP);
         for (nodes, hits) in connections.iter_mut().zip(&mut hits) {
             *hits += weight
-                * nodes.iter_mut().zip(&keys).map(|(node, keys)| read(node, keys, workload)).sum::<u32>();
+                * nodes
+                    .iter_mut()
+                    .zip(&keys)
+                    .map(|(node, keys)| read_cache_aside(node, keys, workload))
+                    .sum::<u32>();
         }
         reads += weight * per_tick;
     }
     hits.map(|hits| 100.0 * f64::from(hits) / f64::from(reads))
 }
 
-fn key(workload: &str, read: u32, random: &mut fastrand::Rng) -> u32 {
+fn next_key(workload: &str, read: u32, random: &mut fastrand::Rng) -> u32 {
     let chance = random.f64();
     let zipf =
         |keys: f64, skew: f64| (chance * (keys.powf(1.0 - skew) - 1.0) + 1.0).powf(1.0 / (1.0 - skew)) as u32;
@@ -146,7 +150,7 @@ fn slot(key: u32) -> usize {
 }
 
 /// Reads keys as a cache-aside client does, and returns the number of hits.
-fn read(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &str) -> u32 {
+fn read_cache_aside(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &str) -> u32 {
     let mut query = |commands: Vec<String>| -> Vec<String> {
         node.get_mut().write_all(commands.concat().as_bytes()).unwrap();
         node.lines()

@@ -12,13 +12,13 @@ use cachewright::check::{self, Checked};
 use cachewright::diagnostic::Diagnostics;
 use cachewright::model;
 use cachewright::render::{RenderOptions, render_all};
-use cachewright::spec::{self, ReadText};
+use cachewright::spec::{self, FileReader};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
 
 struct SingleFile(String);
 
-impl ReadText for SingleFile {
+impl FileReader for SingleFile {
     fn read(&self, _: &Path) -> Result<String, String> {
         Ok(self.0.clone())
     }

@@ -100,9 +100,9 @@ fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
         times[4].push(timed(render().arg("--check")));
         times[5].push(run_baseline("--look", &packed, &out));
     }
-    let peak_unchanged = peak(&mut render());
+    let peak_unchanged = peak_memory_mb(&mut render());
     fs::remove_dir_all(&out).unwrap();
-    let peak = peak(&mut render());
+    let peak = peak_memory_mb(&mut render());
     let [write_baseline, check, write, unchanged, compare, read_baseline] = times.map(median);
     println!(
         "{name:<6} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_unchanged:>6}",
@@ -144,7 +144,7 @@ fn ms(time: Duration) -> String {
 }
 
 /// The peak memory of a command in MB, as reported by the system.
-fn peak(command: &mut Command) -> String {
+fn peak_memory_mb(command: &mut Command) -> String {
     let mut child = command.spawn().unwrap();
     let status = PathBuf::from(format!("/proc/{}/status", child.id()));
     let mut peak_kb = 0u64;

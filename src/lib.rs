@@ -10,7 +10,7 @@
 //! }
 //! assert!(!compiled.diagnostics.has_errors());
 //!
-//! let model = compiled.checked().expect("the spec has no errors");
+//! let model = compiled.checked_model().expect("the spec has no errors");
 //! let files = render_all(&model, &RenderOptions::default()).expect("the templates render");
 //! assert!(files.iter().any(|file| file.path.ends_with("/redis.conf")));
 //! ```

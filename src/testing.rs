@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources};
 use crate::pipeline::example::compile_example;
-use crate::spec::{self, ReadText, Spec};
+use crate::spec::{self, FileReader, Spec};
 
 /// Compiles a spec, and returns its diagnostics in source order.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
@@ -41,7 +41,7 @@ pub(crate) fn check_memcached(version: &str, config: &str) -> Vec<&'static str> 
 pub(crate) fn decode_spec(text: &str) -> (Spec, Sources) {
     struct SingleFile<'a>(&'a str);
 
-    impl ReadText for SingleFile<'_> {
+    impl FileReader for SingleFile<'_> {
         fn read(&self, _: &Path) -> Result<String, String> {
             Ok(self.0.to_owned())
         }

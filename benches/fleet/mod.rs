@@ -58,7 +58,7 @@ impl Spec {
     }
 
     /// `count` quoted host names, separated by commas. Starts at index `from`, and wraps around after the last host.
-    fn host_list(&self, from: usize, count: usize) -> String {
+    fn quoted_host_names(&self, from: usize, count: usize) -> String {
         let names: Vec<String> =
             (from..from + count).map(|index| format!("\"{}\"", host_name(index % self.hosts))).collect();
         names.join(", ")
@@ -75,14 +75,14 @@ impl Spec {
 
     fn standalone(&mut self, deployment: &str, nodes: usize, port: usize) {
         self.deployment_header(&format!("redis.{deployment}"), "7.2", "standalone", port);
-        let hosts = self.host_list(0, nodes);
+        let hosts = self.quoted_host_names(0, nodes);
         writeln!(self.text, "hosts = [{hosts}]").unwrap();
     }
 
     /// Shards of three nodes.
     fn cluster(&mut self, deployment: &str, nodes: usize, port: usize) {
         self.deployment_header(&format!("redis.{deployment}"), "7.2", "cluster", port);
-        let hosts = self.host_list(0, self.hosts.min(nodes));
+        let hosts = self.quoted_host_names(0, self.hosts.min(nodes));
         let shards = (nodes / 3).clamp(3, 1000);
         writeln!(
             self.text,
@@ -90,11 +90,11 @@ impl Spec {
              replication = {{ user = \"replica\", password = {{ env = \"REPLICA_PASSWORD\" }} }}"
         )
         .unwrap();
-        self.users(&format!("redis.{deployment}"));
+        self.add_users(&format!("redis.{deployment}"));
     }
 
     fn sentinels(&mut self) {
-        let hosts = self.host_list(0, 3);
+        let hosts = self.quoted_host_names(0, 3);
         write!(
             self.text,
             "\n[sentinels.main]\nversion = \"7.2\"\nhosts = [{hosts}]\n\
@@ -107,7 +107,8 @@ impl Spec {
     fn sentinel_deployment(&mut self, number: usize) {
         let table = format!("redis.team-{number}");
         self.deployment_header(&table, "7.2", "sentinel", 20_000 + number);
-        let (primary, replicas) = (self.host_list(3 * number, 1), self.host_list(3 * number + 1, 2));
+        let (primary, replicas) =
+            (self.quoted_host_names(3 * number, 1), self.quoted_host_names(3 * number + 1, 2));
         write!(
             self.text,
             "initial-primary = {primary}\nreplicas = [{replicas}]\n\
@@ -117,10 +118,10 @@ impl Spec {
             1 + number % 7
         )
         .unwrap();
-        self.users(&table);
+        self.add_users(&table);
     }
 
-    fn users(&mut self, table: &str) {
+    fn add_users(&mut self, table: &str) {
         write!(
             self.text,
             "\n[{table}.users.app]\npasswords = [{{ env = \"APP_PASSWORD\" }}]\n\
@@ -131,7 +132,7 @@ impl Spec {
     }
 
     fn memcached(&mut self, nodes: usize) {
-        let hosts = self.host_list(0, nodes);
+        let hosts = self.quoted_host_names(0, nodes);
         write!(
             self.text,
             "\n[memcached.fragments]\nversion = \"1.6\"\nhosts = [{hosts}]\nport = 11211\n\

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use cachewright::import::{ServerFiles, ConfigKind};
+use cachewright::import::{ConfigKind, ServerFiles};
 use cachewright::pipeline::existing::check_existing;
 use cachewright::pipeline::import::import;
 use cachewright::report::{PrintOptions, human};
@@ -18,7 +18,11 @@ fuzz_target!(|text: &str| {
         let release = Some("7.0".parse().unwrap()).filter(|_| kind != ConfigKind::Memcached);
         let files = ServerFiles::read(kind, path, text.to_owned(), &NoFiles);
         let checked = check_existing(&files, release, today);
-        human::render(&checked.diagnostics, &checked.sources, &PrintOptions { color: false, redact: &checked.secrets() });
+        human::render(
+            &checked.diagnostics,
+            &checked.sources,
+            &PrintOptions { color: false, redact: &checked.secret_spans() },
+        );
         let _ = import("fuzz", &[files], release, today);
         check_existing(&ServerFiles::from_command_line(text, &NoFiles), release, today);
     }

@@ -13,15 +13,15 @@ const STANDARD_ERRORS: f64 = 2.0;
 /// Lengthens the suggested measurement, in case the load changes.
 const DURATION_MARGIN: f64 = 1.5;
 /// The uncertainty for LFU.
-const LFU_ERROR: f64 = 2.0;
+const LFU_UNCERTAINTY: f64 = 2.0;
 /// Idle times are whole seconds, which is too coarse for keys that live shorter than this.
-const MIN_SURVIVAL_SECONDS: f64 = 20.0;
+const MIN_EVICTION_AGE_SECONDS: f64 = 20.0;
 /// Keys must be sampled for this multiple of the eviction age, so that a larger simulated cache has time to fill up.
-const MIN_SURVIVAL_TIMES_OBSERVED: f64 = 4.0;
+const MIN_EVICTION_AGES_OBSERVED: f64 = 4.0;
 /// The fraction of `maxmemory` above which a cache counts as full.
 pub(super) const FULL_FRACTION: f64 = 0.9;
 /// The fraction of keys that must be evictable and in database 0 for a sample to represent the cache.
-const NEARLY_ALL: f64 = 0.95;
+const MIN_REPRESENTED_FRACTION: f64 = 0.95;
 const MIN_SAMPLED_KEYS: usize = 1000;
 /// In a steady cache-aside load, each miss replaces one key. This is the accepted relative deviation.
 const TURNOVER_TOLERANCE: f64 = 0.2;
@@ -33,7 +33,7 @@ const MAX_OVERHEAD_FRACTION: f64 = 0.3;
 #[derive(Debug, Clone, Copy)]
 pub struct HitRateEstimate {
     /// The memory, as a factor of the current one.
-    pub factor: f64,
+    pub memory_factor: f64,
     /// Whether it is for an LFU policy.
     pub lfu: bool,
     /// The hit rate in percent.
@@ -48,26 +48,26 @@ pub struct Prediction {
     /// The current hit rate in percent.
     pub hit_rate: f64,
     /// The `maxmemory` of all primaries together.
-    pub memory: f64,
+    pub total_maxmemory: f64,
     /// How many seconds an unread key stays in the cache before it is evicted.
-    pub survival: f64,
+    pub eviction_age_seconds: f64,
     /// Whether keys were sampled for long enough to simulate other sizes. If not, the estimates are extrapolated.
     pub observed_long_enough: bool,
     pub estimates: Vec<HitRateEstimate>,
     /// Reads per second.
-    reads: f64,
+    reads_per_second: f64,
 }
 
 impl Prediction {
     /// How long to measure for a reliable prediction.
     pub(crate) fn minutes_needed(&self) -> f64 {
-        (DURATION_MARGIN * MIN_SURVIVAL_TIMES_OBSERVED * self.survival / 60.0).ceil()
+        (DURATION_MARGIN * MIN_EVICTION_AGES_OBSERVED * self.eviction_age_seconds / 60.0).ceil()
     }
 
     /// The prediction for two primaries together, weighted by their reads.
     fn merge(self, other: Prediction) -> Prediction {
-        let reads = self.reads + other.reads;
-        let mean = |a: f64, b: f64| (a * self.reads + b * other.reads) / reads;
+        let reads = self.reads_per_second + other.reads_per_second;
+        let mean = |a: f64, b: f64| (a * self.reads_per_second + b * other.reads_per_second) / reads;
         let merge_estimates = |(a, b): (HitRateEstimate, HitRateEstimate)| HitRateEstimate {
             hit_rate: mean(a.hit_rate, b.hit_rate),
             uncertainty: mean(a.uncertainty, b.uncertainty),
@@ -75,11 +75,11 @@ impl Prediction {
         };
         Prediction {
             hit_rate: mean(self.hit_rate, other.hit_rate),
-            memory: self.memory + other.memory,
-            survival: self.survival.max(other.survival),
+            total_maxmemory: self.total_maxmemory + other.total_maxmemory,
+            eviction_age_seconds: self.eviction_age_seconds.max(other.eviction_age_seconds),
             observed_long_enough: self.observed_long_enough && other.observed_long_enough,
             estimates: self.estimates.into_iter().zip(other.estimates).map(merge_estimates).collect(),
-            reads,
+            reads_per_second: reads,
         }
     }
 }
@@ -97,13 +97,13 @@ pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, S
 }
 
 /// Estimates how long an unread key stays in the cache before it is evicted, as the 90th percentile of the idle times.
-pub(super) fn survival_seconds(sample: &KeySample) -> f64 {
-    by_age(sample).get(sample.keys.len() * 9 / 10).map_or(0.0, |key| key.usage)
+pub(super) fn eviction_age_seconds(sample: &KeySample) -> f64 {
+    sorted_by_idle_time(sample).get(sample.keys.len() * 9 / 10).map_or(0.0, |key| key.idle_time_or_frequency)
 }
 
-fn by_age(sample: &KeySample) -> Vec<&SampledKey> {
+fn sorted_by_idle_time(sample: &KeySample) -> Vec<&SampledKey> {
     let mut keys: Vec<&SampledKey> = sample.keys.iter().collect();
-    keys.sort_by(|a, b| a.usage.total_cmp(&b.usage));
+    keys.sort_by(|a, b| a.idle_time_or_frequency.total_cmp(&b.idle_time_or_frequency));
     keys
 }
 
@@ -111,16 +111,16 @@ fn by_age(sample: &KeySample) -> Vec<&SampledKey> {
 struct LruCache<'s> {
     /// At least one sample.
     samples: &'s [KeySample],
-    keys: f64,
-    limit: f64,
+    key_count: f64,
+    maxmemory: f64,
     /// The memory that the server needs without any keys.
     overhead: f64,
     /// The time between the readings.
-    seconds: f64,
+    elapsed_seconds: f64,
     /// Keyspace hits plus misses, per second.
-    reads: f64,
+    reads_per_second: f64,
     miss_ratio: f64,
-    expired: f64,
+    expirations_per_read: f64,
 }
 
 impl<'s> LruCache<'s> {
@@ -128,63 +128,71 @@ impl<'s> LruCache<'s> {
     fn new(node: &'s MeasuredNode<'_>) -> Result<Self, String> {
         let require = |condition: bool, reason: &str| if condition { Ok(()) } else { Err(reason.to_owned()) };
         let metrics = Metrics::new(node, &[]);
-        let (evicted, expired) = (metrics.evictions.unwrap_or(0.0), metrics.expirations.unwrap_or(0.0));
+        let (evicted, expired) =
+            (metrics.evictions_per_second.unwrap_or(0.0), metrics.expirations_per_second.unwrap_or(0.0));
         require(evicted > 0.0, "nothing is being evicted")?;
-        let ((keys, expiring), policy) = (node.key_counts(), node.policy());
+        let ((keys, expiring), policy) = (node.total_and_expiring_keys(), node.eviction_policy());
         require(policy.ends_with("-lru"), &format!("it needs an LRU policy, not {policy}"))?;
         require(
-            policy == "allkeys-lru" || expiring >= NEARLY_ALL * keys,
+            policy == "allkeys-lru" || expiring >= MIN_REPRESENTED_FRACTION * keys,
             "some keys have no TTL and are never evicted",
         )?;
-        let keys_in_db0 = node.field("db0").and_then(|line| subfield::<f64>(line, "keys")).unwrap_or(0.0);
-        require(keys_in_db0 >= NEARLY_ALL * keys, "there are keys outside database 0")?;
-        let (hits, misses) = metrics.recent.unwrap_or_default();
+        let keys_in_db0 =
+            node.info_field("db0").and_then(|line| subfield::<f64>(line, "keys")).unwrap_or(0.0);
+        require(keys_in_db0 >= MIN_REPRESENTED_FRACTION * keys, "there are keys outside database 0")?;
+        let (hits, misses) = metrics.recent_hits_and_misses.unwrap_or_default();
         require(hits + misses >= MIN_READS, "there were fewer than 1,000 reads; try `--for 60s`")?;
         let seconds = node.elapsed_seconds();
         // Connection buffers, including ours, cause a few evictions of their own.
-        let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used.unwrap_or(f64::MAX);
+        let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used_memory.unwrap_or(f64::MAX);
         let is_cache_aside =
             ((evicted + expired) * seconds - misses).abs() <= TURNOVER_TOLERANCE * misses + displaced;
         require(
             is_cache_aside,
             "evictions and expirations do not match the misses, as they would in a steady cache-aside load",
         )?;
-        let was_full = number(&node.first, "used_memory")
-            .zip(metrics.limit)
+        let was_full = number(&node.first_reading, "used_memory")
+            .zip(metrics.memory_limit)
             .is_some_and(|(used, limit)| used > FULL_FRACTION * limit);
         require(was_full, "it was still filling up")?;
         let samples = node.samples.as_deref().unwrap_or_default();
         let last = samples.last().ok_or("no keys were sampled")?;
         require(last.keys.len() >= MIN_SAMPLED_KEYS, "the sample has fewer than 1,000 keys")?;
-        require(survival_seconds(last) >= MIN_SURVIVAL_SECONDS, "unread keys survive less than 20 seconds")?;
+        require(
+            eviction_age_seconds(last) >= MIN_EVICTION_AGE_SECONDS,
+            "unread keys survive less than 20 seconds",
+        )?;
         let fixed = ["used_memory_startup", "mem_replication_backlog"];
-        let (overhead, limit) =
-            (fixed.iter().filter_map(|name| node.number(name)).sum(), metrics.limit.unwrap_or(0.0));
+        let (overhead, limit) = (
+            fixed.iter().filter_map(|name| node.info_number(name)).sum(),
+            metrics.memory_limit.unwrap_or(0.0),
+        );
         require(overhead < MAX_OVERHEAD_FRACTION * limit, "the server itself takes too much of `maxmemory`")?;
         let reads = (hits + misses) / seconds;
         Ok(LruCache {
             samples,
-            keys,
-            limit,
+            key_count: keys,
+            maxmemory: limit,
             overhead,
-            seconds,
-            reads,
+            elapsed_seconds: seconds,
+            reads_per_second: reads,
             miss_ratio: misses / (hits + misses),
-            expired: expired / reads,
+            expirations_per_read: expired / reads,
         })
     }
 
     fn predict(&self) -> Prediction {
         let (first, last) = (&self.samples[0], &self.samples[self.samples.len() - 1]);
-        let survival = survival_seconds(last);
+        let survival = eviction_age_seconds(last);
         let observed_long_enough = last.taken_at.duration_since(first.taken_at).as_secs_f64()
-            >= MIN_SURVIVAL_TIMES_OBSERVED * survival;
+            >= MIN_EVICTION_AGES_OBSERVED * survival;
         // The measured hit rate is itself uncertain if there were few reads.
         let sampling_error = 100.0
             * STANDARD_ERRORS
-            * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads * self.seconds)).sqrt();
+            * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads_per_second * self.elapsed_seconds))
+                .sqrt();
         let estimate = |factor, lfu, miss_ratio: f64, error: f64| HitRateEstimate {
-            factor,
+            memory_factor: factor,
             lfu,
             hit_rate: 100.0 * (1.0 - miss_ratio).clamp(0.0, 1.0),
             uncertainty: error.hypot(sampling_error),
@@ -200,7 +208,7 @@ impl<'s> LruCache<'s> {
             });
             sizes
                 .into_iter()
-                .chain([estimate(1.0, true, miss_ratio(1.0, EvictionPolicy::Lfu), LFU_ERROR)])
+                .chain([estimate(1.0, true, miss_ratio(1.0, EvictionPolicy::Lfu), LFU_UNCERTAINTY)])
                 .collect()
         } else {
             let slope = self.slope(last);
@@ -210,24 +218,24 @@ impl<'s> LruCache<'s> {
         let hit_rate = 100.0 * (1.0 - self.miss_ratio);
         Prediction {
             hit_rate,
-            memory: self.limit,
-            survival,
+            total_maxmemory: self.maxmemory,
+            eviction_age_seconds: survival,
             observed_long_enough,
             estimates,
-            reads: self.reads,
+            reads_per_second: self.reads_per_second,
         }
     }
 
     /// Converts a multiple of `maxmemory` to a multiple of the space available for keys.
     fn capacity_factor(&self, factor: f64) -> f64 {
-        (factor * self.limit - self.overhead) / (self.limit - self.overhead)
+        (factor * self.maxmemory - self.overhead) / (self.maxmemory - self.overhead)
     }
 
     /// How the hit rate grows with the logarithm of the capacity. A smaller cache would evict keys at a lower age, and would
     /// miss once for each key that reaches that age here. Only sizes around one half count: the server's LRU is not exact,
     /// and evicts some older keys early.
     fn slope(&self, sample: &KeySample) -> f64 {
-        let keys = by_age(sample);
+        let keys = sorted_by_idle_time(sample);
         let bytes: f64 = keys.iter().map(|key| key.bytes).sum();
         let slopes = [0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.65].map(|factor| {
             let mut remaining = bytes * self.capacity_factor(factor);
@@ -235,11 +243,12 @@ impl<'s> LruCache<'s> {
                 remaining -= key.bytes;
                 remaining <= 0.0
             });
-            let age = oldest.map_or(0.0, |key| key.usage);
+            let age = oldest.map_or(0.0, |key| key.idle_time_or_frequency);
             let width = (age / 4.0).round().max(2.0);
-            let keys_near_age = keys.iter().filter(|key| (key.usage - age).abs() <= width).count() as f64;
-            let per_second = keys_near_age / (2.0 * width + 1.0) * self.keys / keys.len() as f64;
-            let miss_ratio = per_second / self.reads + self.expired * factor;
+            let keys_near_age =
+                keys.iter().filter(|key| (key.idle_time_or_frequency - age).abs() <= width).count() as f64;
+            let per_second = keys_near_age / (2.0 * width + 1.0) * self.key_count / keys.len() as f64;
+            let miss_ratio = per_second / self.reads_per_second + self.expirations_per_read * factor;
             (miss_ratio - self.miss_ratio) / -self.capacity_factor(factor).ln()
         });
         (slopes.iter().sum::<f64>() / slopes.len() as f64).max(0.0)
@@ -273,13 +282,17 @@ mod tests {
             }
             if is_warm && read % (10 * READS) == 0 {
                 let key = |(at, id): (&u32, &u64)| SampledKey {
-                    id: *id,
+                    name_hash: *id,
                     bytes: 1.0,
-                    usage: ((read - at) / READS).into(),
+                    idle_time_or_frequency: ((read - at) / READS).into(),
                     ..SampledKey::default()
                 };
                 let at = start + Duration::from_secs((read / READS).into());
-                samples.push(KeySample { taken_at: at, keys: keys_by_last_read.iter().map(key).collect(), end: 0 });
+                samples.push(KeySample {
+                    taken_at: at,
+                    keys: keys_by_last_read.iter().map(key).collect(),
+                    end_position: 0,
+                });
             }
         }
         (misses / f64::from(300 * READS), samples)
@@ -293,13 +306,13 @@ mod tests {
             let reads = READS.into();
             let cache = LruCache {
                 samples,
-                keys: KEYS,
-                limit: KEYS,
+                key_count: KEYS,
+                maxmemory: KEYS,
                 overhead: 0.0,
-                seconds: 300.0,
-                reads,
+                elapsed_seconds: 300.0,
+                reads_per_second: reads,
                 miss_ratio,
-                expired: 0.0,
+                expirations_per_read: 0.0,
             };
             let prediction = cache.predict();
             assert_eq!(prediction.observed_long_enough, observed_long_enough);
@@ -315,10 +328,18 @@ mod tests {
     #[test]
     fn primaries_are_weighted_by_reads() {
         let primary = |hit_rate, reads| {
-            let estimates = vec![HitRateEstimate { factor: 2.0, lfu: false, hit_rate, uncertainty: 1.0 }];
-            Prediction { hit_rate, memory: 1.0, survival: 30.0, observed_long_enough: true, estimates, reads }
+            let estimates =
+                vec![HitRateEstimate { memory_factor: 2.0, lfu: false, hit_rate, uncertainty: 1.0 }];
+            Prediction {
+                hit_rate,
+                total_maxmemory: 1.0,
+                eviction_age_seconds: 30.0,
+                observed_long_enough: true,
+                estimates,
+                reads_per_second: reads,
+            }
         };
         let both = primary(90.0, 3000.0).merge(primary(50.0, 1000.0));
-        assert_eq!((both.hit_rate, both.estimates[0].hit_rate, both.memory), (80.0, 80.0, 2.0));
+        assert_eq!((both.hit_rate, both.estimates[0].hit_rate, both.total_maxmemory), (80.0, 80.0, 2.0));
     }
 }

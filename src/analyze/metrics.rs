@@ -1,7 +1,7 @@
 //! The metrics of a node or a deployment.
 
 use super::NodeAnalysis;
-use super::node::{LiveRole, MeasuredNode, hits, misses, operations};
+use super::node::{LiveRole, MeasuredNode, commands_processed, hits, misses};
 
 /// With fewer reads between two readings, their hit rate is mostly noise.
 pub(super) const MIN_READS: f64 = 1000.0;
@@ -10,44 +10,56 @@ pub(super) const MIN_READS: f64 = 1000.0;
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Metrics {
     /// Hits and misses between the readings.
-    pub(super) recent: Option<(f64, f64)>,
+    pub(super) recent_hits_and_misses: Option<(f64, f64)>,
     /// Hits and misses since the start.
-    since_start: Option<(f64, f64)>,
+    total_hits_and_misses: Option<(f64, f64)>,
     /// The rate of commands.
-    pub operations: Option<f64>,
+    pub ops_per_second: Option<f64>,
     /// The rate of evicted keys.
-    pub evictions: Option<f64>,
+    pub evictions_per_second: Option<f64>,
     /// The rate of expired keys.
-    pub expirations: Option<f64>,
-    pub used: Option<f64>,
-    pub peak: Option<f64>,
-    pub limit: Option<f64>,
+    pub expirations_per_second: Option<f64>,
+    pub used_memory: Option<f64>,
+    pub peak_memory: Option<f64>,
+    pub memory_limit: Option<f64>,
     pub clients: Option<f64>,
     /// Clients that wait in a blocking command.
-    pub blocked: Option<f64>,
+    pub blocked_clients: Option<f64>,
     pub max_clients: Option<f64>,
     /// How many seconds a replica is behind; for a primary, its slowest replica.
-    pub lag: Option<f64>,
+    pub replication_lag_seconds: Option<f64>,
 }
 
 impl Metrics {
     pub(super) fn new(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Self {
         let has_keys = node.role() != LiveRole::Sentinel;
         // memcached finds expired items when they are read, reused or crawled.
-        let reclaimed = ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate(name));
+        let reclaimed =
+            ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate_per_second(name));
         Metrics {
-            recent: node.counter_delta(hits).zip(node.counter_delta(misses)),
-            since_start: hits(&node.last).zip(misses(&node.last)),
-            operations: node.counter_delta(operations).map(|count| count / node.elapsed_seconds()),
-            evictions: node.rate("evicted_keys").or(node.rate("evictions")).filter(|_| has_keys),
-            expirations: node.rate("expired_keys").or(reclaimed.sum()).filter(|_| has_keys),
-            used: node.number("used_memory").or(node.number("bytes")),
-            peak: node.number("used_memory_peak"),
-            limit: node.number("maxmemory").or(node.number("limit_maxbytes")).filter(|limit| *limit > 0.0),
+            recent_hits_and_misses: node.counter_delta(hits).zip(node.counter_delta(misses)),
+            total_hits_and_misses: hits(&node.last_reading).zip(misses(&node.last_reading)),
+            ops_per_second: node
+                .counter_delta(commands_processed)
+                .map(|count| count / node.elapsed_seconds()),
+            evictions_per_second: node
+                .rate_per_second("evicted_keys")
+                .or(node.rate_per_second("evictions"))
+                .filter(|_| has_keys),
+            expirations_per_second: node
+                .rate_per_second("expired_keys")
+                .or(reclaimed.sum())
+                .filter(|_| has_keys),
+            used_memory: node.info_number("used_memory").or(node.info_number("bytes")),
+            peak_memory: node.info_number("used_memory_peak"),
+            memory_limit: node
+                .info_number("maxmemory")
+                .or(node.info_number("limit_maxbytes"))
+                .filter(|limit| *limit > 0.0),
             clients: node.clients(),
-            blocked: node.number("blocked_clients"),
+            blocked_clients: node.info_number("blocked_clients"),
             max_clients: node.max_clients(),
-            lag: lag(node, group),
+            replication_lag_seconds: lag(node, group),
         }
     }
 
@@ -61,36 +73,46 @@ impl Metrics {
                 .map(|analysis| analysis.metrics)
                 .collect()
         };
-        let (all, data_nodes) = (metrics_excluding(&[LiveRole::Unknown]), metrics_excluding(&[LiveRole::Unknown, LiveRole::Replica]));
+        let (all, data_nodes) = (
+            metrics_excluding(&[LiveRole::Unknown]),
+            metrics_excluding(&[LiveRole::Unknown, LiveRole::Replica]),
+        );
         let data_nodes = if data_nodes.is_empty() { &all } else { &data_nodes };
         let sum = |nodes: &[Metrics], metric: fn(&Metrics) -> Option<f64>| {
             nodes.iter().map(metric).reduce(|a, b| Some(a? + b?)).flatten()
         };
         let add = |a: (f64, f64), b: (f64, f64)| (a.0 + b.0, a.1 + b.1);
         Metrics {
-            recent: all.iter().filter_map(|node| node.recent).reduce(add),
-            since_start: all.iter().filter_map(|node| node.since_start).reduce(add),
-            operations: sum(&all, |node| node.operations),
-            evictions: sum(data_nodes, |node| node.evictions),
-            expirations: sum(data_nodes, |node| node.expirations),
-            used: sum(data_nodes, |node| node.used),
-            peak: sum(data_nodes, |node| node.peak),
-            limit: sum(data_nodes, |node| node.limit),
+            recent_hits_and_misses: all.iter().filter_map(|node| node.recent_hits_and_misses).reduce(add),
+            total_hits_and_misses: all.iter().filter_map(|node| node.total_hits_and_misses).reduce(add),
+            ops_per_second: sum(&all, |node| node.ops_per_second),
+            evictions_per_second: sum(data_nodes, |node| node.evictions_per_second),
+            expirations_per_second: sum(data_nodes, |node| node.expirations_per_second),
+            used_memory: sum(data_nodes, |node| node.used_memory),
+            peak_memory: sum(data_nodes, |node| node.peak_memory),
+            memory_limit: sum(data_nodes, |node| node.memory_limit),
             clients: sum(&all, |node| node.clients),
-            blocked: sum(&all, |node| node.blocked),
+            blocked_clients: sum(&all, |node| node.blocked_clients),
             max_clients: sum(&all, |node| node.max_clients),
-            lag: all.iter().filter_map(|node| node.lag).reduce(f64::max),
+            replication_lag_seconds: all
+                .iter()
+                .filter_map(|node| node.replication_lag_seconds)
+                .reduce(f64::max),
         }
     }
 
     /// Whether the hit rate covers the whole uptime, because there were too few reads between the readings.
-    pub(crate) fn is_since_start(&self) -> bool {
-        self.recent.is_none_or(|(hits, misses)| hits + misses < MIN_READS)
+    pub(crate) fn hit_rate_covers_uptime(&self) -> bool {
+        self.recent_hits_and_misses.is_none_or(|(hits, misses)| hits + misses < MIN_READS)
     }
 
     /// The hit rate in percent.
     pub(crate) fn hit_rate(&self) -> Option<f64> {
-        let (hits, misses) = if self.is_since_start() { self.since_start? } else { self.recent? };
+        let (hits, misses) = if self.hit_rate_covers_uptime() {
+            self.total_hits_and_misses?
+        } else {
+            self.recent_hits_and_misses?
+        };
         (hits + misses > 0.0).then(|| 100.0 * hits / (hits + misses))
     }
 }
@@ -99,7 +121,7 @@ fn lag(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Option<f64> {
     let Some(primary) = group.iter().find(|other| node.replicates_from(other)) else {
         return node.replicas().map(|(.., lag)| lag).reduce(f64::max);
     };
-    let address = &node.route.address;
+    let address = &node.connection.address;
     primary
         .replicas()
         .find(|(host, port, _)| *host == address.host && *port == address.port)

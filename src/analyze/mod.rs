@@ -52,7 +52,7 @@ impl<'a> NodeAnalysis<'a> {
     ) -> Self {
         let (mut rules, mut diagnostics) = (Vec::new(), Vec::new());
         for check in inventory::iter::<NodeCheck> {
-            let level = match model.zip(node.declared) {
+            let level = match model.zip(node.spec_node) {
                 Some((model, declared)) => lint_level(model, today, check.rule, declared.owner()),
                 None => Some(check.rule.level),
             };
@@ -75,11 +75,11 @@ pub fn analyze<'a>(nodes: &'a [MeasuredNode<'a>], model: Option<&Model>, today: 
     let analysis = |group: &'a [MeasuredNode<'a>]| {
         let nodes: Vec<_> = group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
         Analysis {
-            name: &group[0].group,
+            name: &group[0].group_name,
             metrics: Metrics::total(&nodes),
             prediction: hit_rate::predict(group),
             nodes,
         }
     };
-    nodes.chunk_by(|a, b| a.group == b.group).map(analysis).collect()
+    nodes.chunk_by(|a, b| a.group_name == b.group_name).map(analysis).collect()
 }

@@ -3,7 +3,9 @@
 use time::OffsetDateTime;
 
 use crate::diagnostic::{Diagnostic, Location, Rule, Syntax};
-use crate::live::{Error, KeySample, NodeState, Reading, RequestError, Route, SampledKey, ServerState};
+use crate::live::{
+    ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, ServerState,
+};
 use crate::model::{AnyNode, Deployment, EffectiveConfig};
 
 /// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
@@ -15,13 +17,13 @@ const MIN_WRITE_RATE: f64 = 1e5;
 #[derive(Debug)]
 pub struct MeasuredNode<'m> {
     /// The name of its deployment.
-    pub group: String,
+    pub group_name: String,
     pub name: String,
     /// The node in the spec, if there is one.
-    pub declared: Option<AnyNode<'m>>,
-    pub route: Route,
-    pub first: Reading,
-    pub last: Reading,
+    pub spec_node: Option<AnyNode<'m>>,
+    pub connection: ConnectionDetails,
+    pub first_reading: Reading,
+    pub last_reading: Reading,
     /// The date and time of the readings.
     pub now: OffsetDateTime,
     /// Samples of the same slice of its keys, oldest first.
@@ -47,12 +49,12 @@ pub enum LiveRole {
 impl MeasuredNode<'_> {
     /// `deployment/node`, or the address if there is no spec.
     pub(crate) fn full_name(&self) -> String {
-        self.declared.map_or_else(|| self.name.clone(), |declared| declared.name())
+        self.spec_node.map_or_else(|| self.name.clone(), |declared| declared.name())
     }
 
     pub fn role(&self) -> LiveRole {
-        match self.last.state {
-            NodeState::Server(_) if self.field_is("role", "master") => LiveRole::Primary,
+        match self.last_reading.state {
+            NodeState::Server(_) if self.info_field_is("role", "master") => LiveRole::Primary,
             NodeState::Server(_) => LiveRole::Replica,
             NodeState::Sentinel(_) => LiveRole::Sentinel,
             NodeState::Memcached(_) => LiveRole::Memcached,
@@ -62,7 +64,7 @@ impl MeasuredNode<'_> {
 
     /// Why it could not be checked.
     pub fn error(&self) -> Option<&Error> {
-        if let NodeState::Unknown(error) = &self.last.state { Some(error) } else { None }
+        if let NodeState::Unknown(error) = &self.last_reading.state { Some(error) } else { None }
     }
 
     /// Whether it did not answer at all.
@@ -72,19 +74,19 @@ impl MeasuredNode<'_> {
 
     /// `None` unless it is a Redis or Valkey server.
     pub fn server(&self) -> Option<&ServerState> {
-        if let NodeState::Server(state) = &self.last.state { Some(state) } else { None }
+        if let NodeState::Server(state) = &self.last_reading.state { Some(state) } else { None }
     }
 
     /// Failed requests that the rules depend on, each with the ACL permission that it needs.
     pub(crate) fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
-        let all = match &self.last.state {
+        let all = match &self.last_reading.state {
             NodeState::Server(state) => vec![
                 ("config|get", state.settings.as_ref().err()),
                 ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
                 ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
             ],
             NodeState::Sentinel(state) => {
-                let mut quorums = state.peers.values().filter_map(|peers| peers.quorum.as_ref().err());
+                let mut quorums = state.peers.values().filter_map(|peers| peers.quorum_check.as_ref().err());
                 let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
                 vec![("sentinel|masters", state.monitored.as_ref().err()), ("sentinel|ckquorum", refused)]
             }
@@ -94,36 +96,36 @@ impl MeasuredNode<'_> {
     }
 
     /// Whether all data needed to detect problems could be read.
-    pub(crate) fn is_checked(&self) -> bool {
+    pub(crate) fn is_fully_checked(&self) -> bool {
         self.error().is_none() && self.failed_requests().is_empty()
     }
 
     /// Whether it is a connected replica of another node.
     pub(crate) fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
-        self.field_is("master_link_status", "up")
+        self.info_field_is("master_link_status", "up")
             && primary.role() == LiveRole::Primary
-            && self.field("master_replid") == primary.field("master_replid")
+            && self.info_field("master_replid") == primary.info_field("master_replid")
     }
 
-    pub(crate) fn policy(&self) -> &str {
-        self.field("maxmemory_policy").unwrap_or_default()
+    pub(crate) fn eviction_policy(&self) -> &str {
+        self.info_field("maxmemory_policy").unwrap_or_default()
     }
 
     /// A number in `INFO` or `stats`.
-    pub fn number(&self, name: &str) -> Option<f64> {
-        number(&self.last, name)
+    pub fn info_number(&self, name: &str) -> Option<f64> {
+        number(&self.last_reading, name)
     }
 
     /// The seconds between the readings.
     pub(crate) fn elapsed_seconds(&self) -> f64 {
-        self.last.taken_at.duration_since(self.first.taken_at).as_secs_f64()
+        self.last_reading.taken_at.duration_since(self.first_reading.taken_at).as_secs_f64()
     }
 
     /// A diagnostic for this node, located at its deployment in the spec.
     pub(crate) fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
         let syntax =
             if self.role() == LiveRole::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
-        let location = match self.declared {
+        let location = match self.spec_node {
             Some(declared) => Location::Span(declared.group_name().span),
             None => Location::Server { address: self.name.clone(), syntax },
         };
@@ -131,13 +133,13 @@ impl MeasuredNode<'_> {
     }
 
     /// Like [`Self::diagnostic`], but located at `setting` if the spec sets it.
-    pub(super) fn diagnostic_at(
+    pub(super) fn diagnostic_at_setting(
         &self,
         rule: &'static Rule,
         setting: &str,
         title: impl Into<String>,
     ) -> Diagnostic {
-        let span = self.declared.and_then(|declared| match declared {
+        let span = self.spec_node.and_then(|declared| match declared {
             AnyNode::Server(deployment, node) => EffectiveConfig::for_server(deployment, node).span(setting),
             _ => declared.node().overrides.get(setting)?.origin.span(),
         });
@@ -145,16 +147,21 @@ impl MeasuredNode<'_> {
         Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
     }
 
-    pub(super) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.last.state.fields().into_iter().flatten().map(|(name, value)| (name.as_str(), value.as_str()))
+    pub(super) fn info_fields(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.last_reading
+            .state
+            .info_fields()
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    pub(super) fn field(&self, name: &str) -> Option<&str> {
-        self.last.state.fields()?.get(name).map(String::as_str)
+    pub(super) fn info_field(&self, name: &str) -> Option<&str> {
+        self.last_reading.state.info_fields()?.get(name).map(String::as_str)
     }
 
-    pub(super) fn field_is(&self, name: &str, value: &str) -> bool {
-        self.field(name) == Some(value)
+    pub(super) fn info_field_is(&self, name: &str, value: &str) -> bool {
+        self.info_field(name) == Some(value)
     }
 
     pub(super) fn setting(&self, name: &str) -> Option<&str> {
@@ -163,43 +170,45 @@ impl MeasuredNode<'_> {
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
     pub(super) fn counter_delta(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
-        let same_run = self.first.state.fields()?.get("run_id").map(String::as_str) == self.field("run_id");
-        Some(counter(&self.last)? - counter(&self.first)?).filter(|growth| same_run && *growth >= 0.0)
+        let same_run = self.first_reading.state.info_fields()?.get("run_id").map(String::as_str)
+            == self.info_field("run_id");
+        Some(counter(&self.last_reading)? - counter(&self.first_reading)?)
+            .filter(|growth| same_run && *growth >= 0.0)
     }
 
     /// How much a counter grows per second.
-    pub(super) fn rate(&self, name: &str) -> Option<f64> {
+    pub(super) fn rate_per_second(&self, name: &str) -> Option<f64> {
         Some(self.counter_delta(|reading| number(reading, name))? / self.elapsed_seconds())
     }
 
     /// The memory that counts against the limit, and the limit, if there is one.
-    pub(crate) fn memory(&self) -> Option<(f64, f64)> {
-        let used = self.number("used_memory")? - self.number("mem_not_counted_for_evict")?;
-        Some((used, self.number("maxmemory").filter(|limit| *limit > 0.0)?))
+    pub(crate) fn used_and_max_memory(&self) -> Option<(f64, f64)> {
+        let used = self.info_number("used_memory")? - self.info_number("mem_not_counted_for_evict")?;
+        Some((used, self.info_number("maxmemory").filter(|limit| *limit > 0.0)?))
     }
 
     pub(super) fn clients(&self) -> Option<f64> {
-        self.number("connected_clients").or(self.number("curr_connections"))
+        self.info_number("connected_clients").or(self.info_number("curr_connections"))
     }
 
     pub(super) fn max_clients(&self) -> Option<f64> {
         // `INFO` only reports `maxclients` since 6.2, so fall back to `CONFIG GET`.
-        let reported = self.number("maxclients").or(self.number("max_connections"));
+        let reported = self.info_number("maxclients").or(self.info_number("max_connections"));
         reported.or_else(|| self.setting("maxclients")?.parse().ok())
     }
 
     /// The number of keys in all databases, and of those with a TTL.
-    pub(crate) fn key_counts(&self) -> (f64, f64) {
-        let databases = || self.fields().filter(|(name, _)| name.starts_with("db"));
+    pub(crate) fn total_and_expiring_keys(&self) -> (f64, f64) {
+        let databases = || self.info_fields().filter(|(name, _)| name.starts_with("db"));
         let sum = |name| databases().filter_map(|(_, line)| subfield::<f64>(line, name)).sum();
         (sum("keys"), sum("expires"))
     }
 
     /// Whether its policy finds enough keys to evict.
     pub(super) fn can_evict(&self) -> bool {
-        let (keys, expiring) = self.key_counts();
-        self.policy().starts_with("allkeys")
-            || (self.policy().starts_with("volatile") && expiring >= MIN_EVICTABLE_FRACTION * keys)
+        let (keys, expiring) = self.total_and_expiring_keys();
+        self.eviction_policy().starts_with("allkeys")
+            || (self.eviction_policy().starts_with("volatile") && expiring >= MIN_EVICTABLE_FRACTION * keys)
     }
 
     /// The keys of the first sample.
@@ -209,11 +218,11 @@ impl MeasuredNode<'_> {
 
     /// Its connected replicas: address, port, and seconds behind.
     pub(super) fn replicas(&self) -> impl Iterator<Item = (String, u16, f64)> {
-        let lines = (0..).map_while(|number| self.field(&format!("slave{number}")));
+        let lines = (0..).map_while(|number| self.info_field(&format!("slave{number}")));
         lines.filter(|line| line.contains("state=online")).filter_map(|line| {
             // `lag` only says when the replica last answered. One that answers can still be far behind.
-            let behind = self.number("master_repl_offset")? - subfield::<f64>(line, "offset")?;
-            let write_rate = self.rate("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
+            let behind = self.info_number("master_repl_offset")? - subfield::<f64>(line, "offset")?;
+            let write_rate = self.rate_per_second("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
             let lag =
                 subfield::<f64>(line, "lag")?.max(write_rate.map_or(0.0, |rate| (behind / rate).floor()));
             Some((subfield(line, "ip")?, subfield(line, "port")?, lag))
@@ -221,7 +230,7 @@ impl MeasuredNode<'_> {
     }
 
     pub(super) fn deployment(&self) -> Option<&Deployment> {
-        if let Some(AnyNode::Server(deployment, _)) = self.declared { Some(deployment) } else { None }
+        if let Some(AnyNode::Server(deployment, _)) = self.spec_node { Some(deployment) } else { None }
     }
 
     /// Whether the spec says that all its data can be computed again.
@@ -231,7 +240,7 @@ impl MeasuredNode<'_> {
 }
 
 pub(super) fn number(reading: &Reading, name: &str) -> Option<f64> {
-    reading.state.fields()?.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
+    reading.state.info_fields()?.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
 /// A value in a line such as `keys=10,expires=3`.
@@ -243,7 +252,7 @@ pub(super) fn subfield<T: std::str::FromStr>(line: &str, name: &str) -> Option<T
 fn calls(reading: &Reading, command: &str) -> f64 {
     let matches =
         |name: &str| name.strip_prefix("cmdstat_").and_then(|name| name.split('|').next()) == Some(command);
-    let lines = reading.state.fields().into_iter().flatten().filter(|(name, _)| matches(name));
+    let lines = reading.state.info_fields().into_iter().flatten().filter(|(name, _)| matches(name));
     lines.filter_map(|(_, line)| subfield::<f64>(line, "calls")).sum()
 }
 
@@ -266,7 +275,7 @@ pub(super) fn misses(reading: &Reading) -> Option<f64> {
 }
 
 /// Commands processed, excluding sampling and monitoring.
-pub(super) fn operations(reading: &Reading) -> Option<f64> {
+pub(super) fn commands_processed(reading: &Reading) -> Option<f64> {
     match reading.state {
         NodeState::Server(_) => {
             let monitoring =

@@ -1,12 +1,12 @@
 //! Decides when to sample a primary's keys, and on which server.
 
-use super::hit_rate::{FULL_FRACTION, survival_seconds};
+use super::hit_rate::{FULL_FRACTION, eviction_age_seconds};
 use super::{LiveRole, MeasuredNode};
 
 /// The minimum time between two samples of a server, which limits the load that they cause.
 pub(crate) const MIN_INTERVAL_SECONDS: f64 = 7.0;
 /// Often enough to see each key several times before it is evicted.
-const SAMPLES_PER_SURVIVAL_TIME: f64 = 3.0;
+const SAMPLES_PER_EVICTION_AGE: f64 = 3.0;
 /// This many samples span ten times the eviction age. More would not improve the prediction.
 const MAX_SAMPLES: usize = 30;
 
@@ -14,9 +14,9 @@ const MAX_SAMPLES: usize = 30;
 pub(crate) fn is_due(node: &MeasuredNode<'_>) -> bool {
     let Ok(samples) = &node.samples else { return false };
     let Some(last) = samples.last() else {
-        return node.role() == LiveRole::Primary && node.key_counts().0 > 0.0;
+        return node.role() == LiveRole::Primary && node.total_and_expiring_keys().0 > 0.0;
     };
-    let interval = || (survival_seconds(last) / SAMPLES_PER_SURVIVAL_TIME).max(MIN_INTERVAL_SECONDS);
+    let interval = || (eviction_age_seconds(last) / SAMPLES_PER_EVICTION_AGE).max(MIN_INTERVAL_SECONDS);
     is_full_lru_cache(node)
         && samples.len() < MAX_SAMPLES
         && last.taken_at.elapsed().as_secs_f64() >= interval()
@@ -26,7 +26,7 @@ pub(crate) fn is_due(node: &MeasuredNode<'_>) -> bool {
 /// LFU counters matter, which are not replicated, or in a cluster, where replicas redirect.
 pub(crate) fn replica_to_sample(primary: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> Option<usize> {
     if is_full_lru_cache(primary)
-        || primary.policy().ends_with("lfu")
+        || primary.eviction_policy().ends_with("lfu")
         || primary.server()?.cluster_info.is_some()
     {
         return None;
@@ -35,5 +35,6 @@ pub(crate) fn replica_to_sample(primary: &MeasuredNode<'_>, nodes: &[MeasuredNod
 }
 
 fn is_full_lru_cache(node: &MeasuredNode<'_>) -> bool {
-    node.policy().ends_with("lru") && node.memory().is_some_and(|(used, limit)| used > FULL_FRACTION * limit)
+    node.eviction_policy().ends_with("lru")
+        && node.used_and_max_memory().is_some_and(|(used, limit)| used > FULL_FRACTION * limit)
 }

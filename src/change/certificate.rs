@@ -31,7 +31,11 @@ pub(super) fn compare(
     // Redis and Valkey reload certificates when the path is set, even to the same value. Sentinels have no CONFIG
     // command.
     let reload = |path: &str| {
-        if supports_config_set { Action::command(["CONFIG", "SET", "tls-cert-file", path]) } else { Action::Restart }
+        if supports_config_set {
+            Action::command(["CONFIG", "SET", "tls-cert-file", path])
+        } else {
+            Action::Restart
+        }
     };
     let on_disk = path.and_then(|path| read_copy(&path.value)).and_then(|pem| first_certificate(&pem));
     if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {

@@ -15,7 +15,7 @@ use super::group::roles;
 use super::memcached;
 use super::secrets::SecretCache;
 use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
-use super::users::{DeclaredUsers, channels_open, wanted};
+use super::users::{DeclaredUsers, channels_open, expected_users};
 
 /// The expected state of `node`. It is reported with the engine and version of `compared_with`, so that only settings
 /// and users differ.
@@ -31,18 +31,21 @@ pub(super) fn expected(
         AnyNode::Memcached(deployment, _) => deployment.target,
     };
     let sentinel = matches!(node, AnyNode::Sentinel(..));
-    let identity = Identity { engine: target.engine, version: target.versions.last, fork: None, sentinel };
+    let identity =
+        Identity { engine: target.engine, version: target.versions.last, fork: None, is_sentinel: sentinel };
     match node {
         AnyNode::Server(deployment, node) => {
             let channels = compared_with.setting("acl-pubsub-default");
-            NodeState::Server(Box::new(server(deployment, node, target, identity, channels, secrets)))
+            NodeState::Server(Box::new(expected_server_state(
+                deployment, node, target, identity, channels, secrets,
+            )))
         }
         AnyNode::Sentinel(set, node) => {
-            NodeState::Sentinel(Box::new(self::sentinel(model, set, node, identity, secrets)))
+            NodeState::Sentinel(Box::new(self::expected_sentinel_state(model, set, node, identity, secrets)))
         }
         AnyNode::Memcached(deployment, node) => {
             // Defaults differ between versions.
-            let rows = memcached::expected(node, deployment.target.versions.last).into_iter();
+            let rows = memcached::expected_stats(node, deployment.target.versions.last).into_iter();
             let settings = Some(rows.map(|(name, row)| (name.to_owned(), row.printed)).collect());
             let stats = BTreeMap::new();
             NodeState::Memcached(Box::new(MemcachedState { stats, settings, certificate: None, identity }))
@@ -50,7 +53,7 @@ pub(super) fn expected(
     }
 }
 
-fn server(
+fn expected_server_state(
     deployment: &Deployment,
     node: &Node,
     target: Target,
@@ -64,7 +67,7 @@ fn server(
         let directive = directive(target, row.directive.name).unwrap_or(row.directive);
         let printed = match &row.expected {
             ExpectedValue::Value(value) | ExpectedValue::RuntimeDependent(_, Some(value)) => {
-                value.printed(directive, identity.version)
+                value.to_config_get(directive, identity.version)
             }
             ExpectedValue::Secret(reference) => {
                 secrets.get(reference).map(|secret| secret.0).unwrap_or_default()
@@ -79,7 +82,8 @@ fn server(
     // Default channel permissions depend on the version. Channel rules were added in 6.2.
     let old = &deployment.target;
     let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
-    let allowed_all_channels = old.version < Version::new(6, 2, 0) || channels_open(users.channels, &old);
+    let allowed_all_channels =
+        old.version < Version::new(6, 2, 0) || channels_open(users.acl_pubsub_default, &old);
     let rule = if allowed_all_channels { AclRule::AllChannels } else { AclRule::ResetChannels };
     let channels = (allowed_all_channels != channels_open(channels, &identity)).then_some(rule);
     ServerState {
@@ -100,7 +104,7 @@ fn acl_list(
     channels: Option<&AclRule>,
     secrets: &SecretCache<'_>,
 ) -> Sensitive<Vec<Vec<u8>>> {
-    let accounts = wanted(users, version, secrets).into_iter();
+    let accounts = expected_users(users, version, secrets).into_iter();
     let lines = accounts.filter_map(|(name, account)| {
         let mut rules = account.rules;
         // A disabled user has no use for channels.
@@ -111,7 +115,7 @@ fn acl_list(
     Sensitive(lines.collect())
 }
 
-fn sentinel(
+fn expected_sentinel_state(
     model: &Model,
     set: &SentinelSet,
     sentinel: &Sentinel,
@@ -121,10 +125,10 @@ fn sentinel(
     let version = identity.version;
     let supported_directives =
         || directives(set.target).iter().filter_map(|directive| Some((directive, directive.at(version)?)));
-    let globals = set.globals(sentinel);
+    let globals = set.global_directives_for(sentinel);
     let mut settings: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
-    for (directive, facts) in
-        supported_directives().filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
+    for (directive, facts) in supported_directives()
+        .filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
     {
         let declared = globals.iter().find(|setting| has_name(directive, &setting.name)).copied();
         let secret = declared.and_then(Setting::secret).and_then(|reference| secrets.get(reference));
@@ -134,7 +138,7 @@ fn sentinel(
     }
     settings.extend(loglevel(set, sentinel, version).map(|level| (LOGLEVEL, level.into_bytes())));
     let mut monitored = BTreeMap::new();
-    for (deployment, primary, monitor) in model.watches(set) {
+    for (deployment, primary, monitor) in model.monitored_deployments(set) {
         let Some(primary) = deployment.nodes.get(primary) else { continue };
         let (host, port) = roles::monitored_address(model, deployment, primary);
         let mut fields = BTreeMap::from([
@@ -143,8 +147,8 @@ fn sentinel(
             ("flags".to_owned(), "master".to_owned()),
             ("quorum".to_owned(), monitor.quorum.value.to_string()),
         ]);
-        for (directive, facts) in
-            supported_directives().filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
+        for (directive, facts) in supported_directives()
+            .filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
         {
             let declared = monitor.settings.list().find(|setting| has_name(directive, &setting.name));
             fields

@@ -10,7 +10,7 @@ use crate::live::{NodeState, ServerState};
 use crate::model::{
     AnyNode, ConfigRow, Deployment, ExpectedValue, Model, Node, RuntimeFactor, readable_config,
 };
-use crate::render::{conf_file, sha256_hex, text_setting};
+use crate::render::{conf_file_name, sha256_hex, text_setting};
 use crate::servers::catalog::{Target, VersionRange};
 use crate::servers::text::conf::ConfDoc;
 use crate::servers::value::{Defaults, Value, parse_config_get};
@@ -28,7 +28,7 @@ const CHECKSUM_PREFIX: &str = "# Working file, made by start.sh of the SHA-256 "
 
 /// Adds to each difference of a server's settings where it comes from, and reports differences that are only in its
 /// files.
-pub(super) fn add(
+pub(super) fn add_drift_sources(
     model: &Model,
     states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
@@ -71,7 +71,7 @@ struct ConfPaths {
 
 impl ConfPaths {
     fn new(deployment: &Deployment, node: &Node) -> Option<Self> {
-        let file = conf_file(deployment.target.engine);
+        let file = conf_file_name(deployment.target.engine);
         let dir = text_setting(deployment, node, "dir")?;
         Some(ConfPaths {
             rendered: format!("{}/{}/{file}", deployment.service.install_dir, node.id),
@@ -84,7 +84,7 @@ struct HostFiles {
     rendered: Option<ConfValues>,
     working: Option<ConfValues>,
     /// Whether the working file was made from this rendered file, or `None` if unknown.
-    current: Option<bool>,
+    working_is_current: Option<bool>,
 }
 
 /// The values in a file, by directive.
@@ -107,7 +107,11 @@ impl HostFiles {
             (Some(rendered), Some(working)) => is_current(rendered, working),
             _ => None,
         };
-        HostFiles { rendered: rendered.as_deref().map(load), working: working.as_deref().map(load), current }
+        HostFiles {
+            rendered: rendered.as_deref().map(load),
+            working: working.as_deref().map(load),
+            working_is_current: current,
+        }
     }
 }
 
@@ -149,8 +153,8 @@ impl FileComparison<'_> {
                 .find(|change| change.subject == Subject::Setting(row.facts.name.to_owned()));
             let Some((source, in_file)) = self.drift_source(&row, live) else { continue };
             match existing {
-                Some(difference) => difference.source = Some(source),
-                None => differences.extend(at_restart(&row, source, in_file)),
+                Some(difference) => difference.drift_source = Some(source),
+                None => differences.extend(file_only_change(&row, source, in_file)),
             }
         }
         // CONFIG REWRITE would also save the settings that differ.
@@ -182,7 +186,7 @@ impl FileComparison<'_> {
         }
         let working = self.value_in(row, self.files.working.as_ref()?)?;
         if working != wanted {
-            let source = match self.files.current {
+            let source = match self.files.working_is_current {
                 Some(true) => DriftSource::Rewritten,
                 Some(false) => DriftSource::Pending,
                 None => DriftSource::PendingOrRewritten,
@@ -235,13 +239,13 @@ impl FileComparison<'_> {
         let target = Target { versions: VersionRange::exactly(identity.version), ..self.deployment.target };
         let in_cluster = matches!(self.deployment.topology, crate::model::Topology::Cluster { .. });
         let value = crate::servers::value::runtime_value(row.directive.name, value, in_cluster, &target);
-        let printed = value.printed(row.directive, identity.version);
+        let printed = value.to_config_get(row.directive, identity.version);
         parse_config_get(row.directive, identity.engine, identity.version, &printed).unwrap_or(value)
     }
 }
 
 /// A difference that is only in the files: the running server matches the spec.
-fn at_restart(row: &ConfigRow<'_>, source: DriftSource, in_file: ComparedValue) -> Option<Change> {
+fn file_only_change(row: &ConfigRow<'_>, source: DriftSource, in_file: ComparedValue) -> Option<Change> {
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &row.expected {
         _ if row.directive.secret => ComparedValue::Secret,
@@ -264,7 +268,7 @@ fn at_restart(row: &ConfigRow<'_>, source: DriftSource, in_file: ComparedValue) 
     let class = if source == DriftSource::Pending { ChangeClass::Expected } else { ChangeClass::AtRestart };
     let span = row.setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
     let mut difference = Change::new(subject, class, wanted, in_file).action(action).with_span(span);
-    difference.source = Some(source);
+    difference.drift_source = Some(source);
     Some(difference)
 }
 

@@ -13,7 +13,7 @@ struct Hazard {
 }
 
 /// Why a setting must not be changed from its live value to the wanted one without a check.
-pub(super) fn hazard(setting: &str, live: &str, wanted: &str) -> Option<&'static str> {
+pub(super) fn hazard_warning(setting: &str, live: &str, wanted: &str) -> Option<&'static str> {
     let candidates = HAZARDS.iter().filter(|hazard| hazard.settings.contains(&setting));
     let mut applicable = candidates.filter(|hazard| !(hazard.is_safe)(live, wanted));
     applicable.next().map(|hazard| hazard.warning)
@@ -27,24 +27,28 @@ pub(super) const DATA_SETTINGS: [&str; 6] =
 pub(super) const ENABLE_AOF_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
                          persistence is 0: a server that restarts without that file starts without data";
 
-/// Like [`hazard`], for a change that takes effect through a restart.
+/// Like [`hazard_warning`], for a change that takes effect through a restart.
 pub(super) fn restart_hazard(setting: &str, old: &str, new: &str) -> Option<&'static str> {
-    if (setting, new) == ("appendonly", "yes") { Some(ENABLE_AOF_FIRST) } else { hazard(setting, old, new) }
+    if (setting, new) == ("appendonly", "yes") {
+        Some(ENABLE_AOF_FIRST)
+    } else {
+        hazard_warning(setting, old, new)
+    }
 }
 
-fn never(_: &str, _: &str) -> bool {
+fn never_safe(_: &str, _: &str) -> bool {
     false
 }
 
-fn to_yes(_: &str, wanted: &str) -> bool {
+fn changes_to_yes(_: &str, wanted: &str) -> bool {
     wanted == "yes"
 }
 
-fn to_no(_: &str, wanted: &str) -> bool {
+fn changes_to_no(_: &str, wanted: &str) -> bool {
     wanted == "no"
 }
 
-fn to_non_empty(_: &str, wanted: &str) -> bool {
+fn changes_to_non_empty(_: &str, wanted: &str) -> bool {
     !wanted.is_empty()
 }
 
@@ -61,7 +65,7 @@ pub(super) fn limit_not_lowered(live: &str, wanted: &str) -> bool {
 /// Whether this many clients fit into the lowest open file limit that a rendered unit sets. Servers do not report their
 /// actual limit.
 fn fits_min_file_limit(clients: &str) -> bool {
-    clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::MIN_OPEN_FILES)
+    clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FDS <= Service::MIN_OPEN_FILES)
 }
 
 /// Whether as many writes survive a crash as before.
@@ -96,7 +100,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["replica-ignore-maxmemory"],
-        is_safe: to_yes,
+        is_safe: changes_to_yes,
         warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
                   `maxmemory` in INFO memory",
     },
@@ -123,7 +127,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["client-output-buffer-limit"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "clients and replicas with more waiting output are disconnected; see `omem` in CLIENT LIST",
     },
     Hazard {
@@ -144,7 +148,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["appendonly"],
-        is_safe: to_yes,
+        is_safe: changes_to_yes,
         warning: "writes are no longer logged, so a crash loses all since the last RDB file; make sure that `save` is set, and \
                   run BGSAVE",
     },
@@ -155,30 +159,30 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["no-appendfsync-on-rewrite"],
-        is_safe: to_no,
+        is_safe: changes_to_no,
         warning: "a crash while the append-only file is rewritten loses more of the last writes; make sure that the \
                   application can do without them",
     },
     Hazard {
         settings: &["save"],
-        is_safe: to_non_empty,
+        is_safe: changes_to_non_empty,
         warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
                   persistence, or that the data may be lost",
     },
     Hazard {
         settings: &["shutdown-on-sigint", "shutdown-on-sigterm", "shutdown-timeout"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "this decides whether the next stop saves the data and waits for the replicas; make sure that no one is \
                   about to stop the server",
     },
     Hazard {
         settings: &["rdb-del-sync-files"],
-        is_safe: to_no,
+        is_safe: changes_to_no,
         warning: "a server that saves nothing deletes its RDB file after the next sync; make sure that the file is not needed",
     },
     Hazard {
         settings: &["dir", "dbfilename", "appendfilename", "appenddirname"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
                   docs/rollout.md",
     },
@@ -189,13 +193,13 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["min-replicas-to-write", "min-replicas-max-lag"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "a stricter check refuses writes while too few replicas are in step, a weaker one lets a failover lose \
                   more; see the replicas' `lag` in INFO replication",
     },
     Hazard {
         settings: &["replica-read-only"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "clients that write to a replica get errors, or lose what they write at the next sync; see who connects \
                   to it",
     },
@@ -206,12 +210,12 @@ const HAZARDS: &[Hazard] = &[
             "replica-ignore-disk-write-errors",
             "replica-serve-stale-data",
         ],
-        is_safe: to_yes,
+        is_safe: changes_to_yes,
         warning: "clients get errors while a link, the cluster or the disk has a problem; make sure that all of them work",
     },
     Hazard {
         settings: &["cluster-require-full-coverage", "stop-writes-on-bgsave-error"],
-        is_safe: to_no,
+        is_safe: changes_to_no,
         warning: "clients get errors while slots are not served or the last save failed; see `cluster_state` in CLUSTER \
                   INFO and `rdb_last_bgsave_status` in INFO persistence",
     },
@@ -242,29 +246,29 @@ const HAZARDS: &[Hazard] = &[
             "replica-announce-port",
             "replica-announced",
         ],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "clients and servers are sent to another address; make sure that they reach it",
     },
     Hazard {
         settings: &["protected-mode"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "without passwords, this decides whether other hosts are refused or anyone gets in; check ACL LIST",
     },
     Hazard {
         settings: &["cluster-bus-port-protected-mode"],
-        is_safe: to_yes,
+        is_safe: changes_to_yes,
         warning: "without TLS on the bus, anyone who reaches its port can join the cluster and change all data; make sure \
                   that a firewall lets only the nodes in",
     },
     Hazard {
         settings: &["requirepass"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "clients that log in with the current password can no longer connect, and without a password anyone \
         can; make sure that all clients have the new one",
     },
     Hazard {
         settings: &["masterauth", "masteruser", "primaryauth", "primaryuser"],
-        is_safe: to_non_empty,
+        is_safe: changes_to_non_empty,
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
     },
     Hazard {
@@ -279,7 +283,7 @@ const HAZARDS: &[Hazard] = &[
             "tls-protocols",
             "tls-replication",
         ],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "clients and servers that connect now may be refused, or others let in; see what they support",
     },
     Hazard {
@@ -292,7 +296,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["import-mode", "lua-enable-insecure-api"],
-        is_safe: never,
+        is_safe: never_safe,
         warning: "an import or scripts may depend on the current value; make sure that none does",
     },
 ];
@@ -340,7 +344,11 @@ mod tests {
             ("notify-keyspace-events", "g$KE", "AKE", true),
             ("notify-keyspace-events", "AKE", "AE", false),
         ] {
-            assert_eq!(hazard(setting, live, wanted).is_none(), is_safe, "{setting} {live} -> {wanted}");
+            assert_eq!(
+                hazard_warning(setting, live, wanted).is_none(),
+                is_safe,
+                "{setting} {live} -> {wanted}"
+            );
         }
     }
 }

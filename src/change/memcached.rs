@@ -6,7 +6,7 @@ use crate::live::MemcachedState;
 use crate::model::{Memcached, Node};
 use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, StatFormat, option, options};
-use crate::servers::value::{option_value_from_stat, printed_option};
+use crate::servers::value::{option_value_from_stat, option_value_to_stat};
 
 use super::hazards::limit_not_lowered;
 use super::server;
@@ -30,9 +30,13 @@ const TEMPORARY_TTL: &str = "temporary_ttl";
 /// All differences of a memcached.
 pub(super) fn compare(deployment: &Memcached, node: &Node, reported: &MemcachedState) -> Vec<Change> {
     let mut differences = Vec::new();
-    differences.extend(server::version(&reported.identity, &deployment.target, deployment.version_span));
+    differences.extend(server::compare_version(
+        &reported.identity,
+        &deployment.target,
+        deployment.version_span,
+    ));
     let comparison = MemcachedComparison { node, reported };
-    let expected = expected(node, reported.identity.version);
+    let expected = expected_stats(node, reported.identity.version);
     match &reported.settings {
         Some(rows) => {
             differences.extend(expected.values().filter_map(|row| comparison.difference(row, rows)));
@@ -65,7 +69,7 @@ pub(super) struct ExpectedStat {
 }
 
 /// All rows whose value is known, by name.
-pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, ExpectedStat> {
+pub(super) fn expected_stats(node: &Node, version: Version) -> BTreeMap<&'static str, ExpectedStat> {
     let mut rows: BTreeMap<&'static str, ExpectedStat> = BTreeMap::new();
     for (name, value) in node.overrides.arguments() {
         let Some((option, facts)) = option(name).and_then(|option| Some((option, option.at(version)?)))
@@ -74,7 +78,7 @@ pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, 
         };
         let Some(stat) = facts.stat else { continue };
         let value = value.unwrap_or_default();
-        let Some(printed) = printed_option(facts, Some(value)) else { continue };
+        let Some(printed) = option_value_to_stat(facts, Some(value)) else { continue };
         let declared = Some(if facts.takes_value() { value.to_owned() } else { "on".to_owned() });
         match rows.get_mut(stat.name) {
             Some(row) if stat.format == StatFormat::Joined => {
@@ -98,7 +102,7 @@ pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, 
         if option.name == TEMPORARY_TTL {
             continue;
         }
-        if let Some(printed) = printed_option(facts, None) {
+        if let Some(printed) = option_value_to_stat(facts, None) {
             rows.entry(stat.name).or_insert(ExpectedStat {
                 name: stat.name,
                 option,
@@ -185,7 +189,7 @@ impl MemcachedComparison<'_> {
         if command == "cache_memlimit" && !limit_not_lowered(live, &row.printed) {
             let risk = "if more memory is in use, items are evicted; compare `bytes` in `stats`".to_owned();
             let commands = vec![ServerCommand::new([format!("{command} {wanted}").as_str()])];
-            return Action::AfterCheck { risk, user: None, commands };
+            return Action::Risky { risk, user: None, commands };
         }
         let on = |wanted: &str| wanted == "on";
         let command = match command {
@@ -207,7 +211,7 @@ impl MemcachedComparison<'_> {
 
     /// The declared value of an option, or its default.
     fn wanted(&self, name: &str) -> String {
-        let setting = self.node.overrides.get(name).and_then(|option| option.text());
+        let setting = self.node.overrides.get(name).and_then(|option| option.first_arg());
         let default = || option(name).and_then(|option| option.at(self.reported.identity.version)?.default);
         setting.or_else(default).unwrap_or_default().to_owned()
     }

@@ -63,7 +63,7 @@ pub struct DriftContext<'a> {
     /// The secrets that the spec refers to.
     pub secrets: &'a dyn SecretSource,
     /// Copies of the hosts' files, if there are any.
-    pub copies: Option<HostFileReader<'a>>,
+    pub host_files: Option<HostFileReader<'a>>,
     /// The current time, for certificate expiry.
     pub now: time::OffsetDateTime,
 }
@@ -75,7 +75,7 @@ pub fn compare<'m>(
     context: &DriftContext<'_>,
 ) -> Vec<NodeReport<'m>> {
     let secrets = SecretCache::new(context.secrets);
-    let distinct = without_duplicates(states);
+    let distinct = mark_duplicate_servers(states);
     let states = distinct.as_deref().unwrap_or(states);
     let compare = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
         node: *node,
@@ -84,10 +84,10 @@ pub fn compare<'m>(
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
     group::compare(model, states, &mut reports);
-    group::watch::compare(model, states, &mut reports);
-    certificates(model, states, &mut reports, context);
-    if let Some(copies) = context.copies {
-        files::add(model, states, &mut reports, copies, &secrets);
+    group::monitor::compare(model, states, &mut reports);
+    compare_certificates(model, states, &mut reports, context);
+    if let Some(copies) = context.host_files {
+        files::add_drift_sources(model, states, &mut reports, copies, &secrets);
     }
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
@@ -109,10 +109,12 @@ fn compare_node(
     let unexpected = |identity: &Identity| Err(live::Error::UnknownServer(identity.to_string()));
     match (node, state) {
         (_, NodeState::Unknown(error)) => Err(error.clone()),
-        (AnyNode::Server(deployment, node), NodeState::Server(reported)) if !reported.identity.sentinel => {
+        (AnyNode::Server(deployment, node), NodeState::Server(reported))
+            if !reported.identity.is_sentinel =>
+        {
             Ok(server::compare(deployment, node, reported, secrets))
         }
-        (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.sentinel => {
+        (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
             Ok(sentinel::compare(model, set, node, reported, secrets))
         }
         (AnyNode::Memcached(deployment, node), NodeState::Memcached(reported)) => {
@@ -126,10 +128,10 @@ fn compare_node(
 
 /// Replaces the states of nodes that turned out to be the same server with errors, because it is unclear which of them
 /// it is. Returns `None` if all are different.
-fn without_duplicates<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
+fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
     let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, (_, state)) in states.iter().enumerate() {
-        if let Some(run_id) = state.fields().and_then(|fields| fields.get("run_id")) {
+        if let Some(run_id) = state.info_fields().and_then(|fields| fields.get("run_id")) {
             by_run_id.entry(run_id).or_default().push(index);
         }
     }
@@ -148,7 +150,7 @@ fn without_duplicates<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(An
 }
 
 /// Adds differences of the servers' certificates.
-fn certificates(
+fn compare_certificates(
     model: &Model,
     states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
@@ -159,7 +161,7 @@ fn certificates(
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host()).name.value;
         let supports_config_set = matches!(node, AnyNode::Server(..));
-        let copy = |path: &str| context.copies.and_then(|copies| copies(host, path));
+        let copy = |path: &str| context.host_files.and_then(|copies| copies(host, path));
         differences.extend(certificate::compare(spec, served, copy, supports_config_set, context.now));
     }
 }

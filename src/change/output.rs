@@ -8,7 +8,7 @@ use super::hazards::{DATA_SETTINGS, restart_hazard};
 use crate::diagnostic::MASK;
 use crate::model::Model;
 use crate::render::tree::{ExistingFile, FileOrigin, OutputComparison};
-use crate::render::{Artifact, conf_file};
+use crate::render::{Artifact, conf_file_name};
 use crate::servers::catalog::{self, Engine};
 use crate::servers::text::conf::ConfDoc;
 use crate::spec::secrets::may_take_secret;
@@ -60,7 +60,7 @@ pub(crate) fn file_changes<'c>(
     for (file, old) in comparison.wrong_mode.iter().filter(|(file, old)| modes_differ(*old, file.mode)) {
         by_change.entry(FileChange::Mode { old: *old, new: file.mode }).or_default().push(&file.path);
     }
-    for path in comparison.obsolete.iter().chain(&comparison.abandoned) {
+    for path in comparison.obsolete.iter().chain(&comparison.obsolete_but_edited) {
         by_change.entry(FileChange::Obsolete).or_default().push(path);
     }
     let mut changes: Vec<_> = by_change.into_iter().chain(by_edits.into_values()).collect();
@@ -163,7 +163,7 @@ pub(crate) struct DataHazard {
 pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<DataHazard, Vec<&'a str>> {
     let mut hazards = BTreeMap::<DataHazard, Vec<&str>>::new();
     for file in &comparison.changed {
-        let is_conf = ENGINES.into_iter().any(|engine| path_ends_with(file.new, conf_file(engine)));
+        let is_conf = ENGINES.into_iter().any(|engine| path_ends_with(file.new, conf_file_name(engine)));
         let Some(old) = file.old.as_ref().filter(|_| is_conf) else { continue };
         let confs = [&old.bytes, &file.new.bytes].map(|bytes| ConfDoc::parse(&bytes[..]));
         for setting in DATA_SETTINGS {
@@ -180,8 +180,8 @@ pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<Da
 
 /// The last value in the file, or the default.
 fn effective_value(conf: &ConfDoc, setting: &str) -> Option<String> {
-    match conf.directives().filter(|(_, directive)| directive.is(setting)).last() {
-        Some((_, directive)) => Some(directive.args.first()?.lossy().into_owned()),
+    match conf.directives().filter(|(_, directive)| directive.has_name(setting)).last() {
+        Some((_, directive)) => Some(directive.args.first()?.to_string_lossy().into_owned()),
         // The default is the working directory of the process, which is unknown.
         None if setting == "dir" => None,
         None => find_directive(setting)?.revisions.last()?.default.map(str::to_owned),

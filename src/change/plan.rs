@@ -20,7 +20,7 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeS
                 change.action = Some(Action::Restart);
             }
             "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),
-            "rename-command" => change.action = Some(Action::restart_after_check(RENAME_COMMAND_RISK)),
+            "rename-command" => change.action = Some(Action::risky_restart(RENAME_COMMAND_RISK)),
             _ => {}
         }
     }
@@ -32,7 +32,7 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeS
             to_value("lost at the restart"),
             to_value("in memory only"),
         );
-        changes.push(change.action(Action::restart_after_check(risk)));
+        changes.push(change.action(Action::risky_restart(risk)));
     }
     changes.sort_by_key(|change| {
         let is_last =

@@ -26,7 +26,7 @@ impl<'s> SecretCache<'s> {
 }
 
 /// Explains which secret is missing.
-pub(super) fn missing(reference: &SecretRef) -> String {
+pub(super) fn missing_secret_reason(reference: &SecretRef) -> String {
     match reference {
         SecretRef::Env(name) => {
             format!("not compared: the environment variable {name} is not set here")

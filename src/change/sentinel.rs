@@ -8,7 +8,7 @@ use crate::servers::catalog::sentinel::{
 };
 use crate::servers::catalog::{Version, directive};
 
-use super::secrets::{SecretCache, missing};
+use super::secrets::{SecretCache, missing_secret_reason};
 use super::server;
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use super::users::{self, quote_arg};
@@ -26,19 +26,19 @@ pub(super) fn compare(
 ) -> Vec<Change> {
     let identity = &reported.identity;
     let mut differences = Vec::new();
-    differences.extend(server::version(identity, &set.target, set.version_span));
+    differences.extend(server::compare_version(identity, &set.target, set.version_span));
     // The declared settings do not apply to a different engine.
     if identity.engine == set.target.engine {
-        let comparison = SentinelComparison { set, sentinel, identity, secrets };
-        comparison.settings(reported, &mut differences);
-        comparison.users(reported, &mut differences);
+        let comparison = SentinelComparison { sentinel_set: set, sentinel, identity, secrets };
+        comparison.compare_settings(reported, &mut differences);
+        comparison.compare_users(reported, &mut differences);
     }
-    unknown_primaries(model, set, reported, &mut differences);
+    report_unknown_primaries(model, set, reported, &mut differences);
     differences
 }
 
 /// Reports monitored primaries that are not in the spec.
-fn unknown_primaries(
+fn report_unknown_primaries(
     model: &Model,
     set: &SentinelSet,
     reported: &SentinelState,
@@ -53,7 +53,7 @@ fn unknown_primaries(
         }
     };
     for (name, fields) in monitored {
-        if model.watches(set).any(|(_, _, monitor)| monitor.master_name == *name) {
+        if model.monitored_deployments(set).any(|(_, _, monitor)| monitor.master_name == *name) {
             continue;
         }
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
@@ -70,7 +70,7 @@ fn unknown_primaries(
 }
 
 struct SentinelComparison<'s> {
-    set: &'s SentinelSet,
+    sentinel_set: &'s SentinelSet,
     sentinel: &'s Sentinel,
     identity: &'s Identity,
     secrets: &'s SecretCache<'s>,
@@ -78,7 +78,7 @@ struct SentinelComparison<'s> {
 
 impl SentinelComparison<'_> {
     /// Compares what `SENTINEL CONFIG GET` shows: some of its own directives, and `loglevel` in newer versions.
-    fn settings(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
+    fn compare_settings(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
         let features = behaviour(self.identity.engine, self.identity.version);
         if !features.is_some_and(|features| features.config_command) {
             return;
@@ -91,20 +91,20 @@ impl SentinelComparison<'_> {
                 return;
             }
         };
-        let declared = self.set.globals(self.sentinel);
+        let declared = self.sentinel_set.global_directives_for(self.sentinel);
         for directive in directives(self.identity.engine) {
             let Some(facts) = directive.at(self.identity.version) else { continue };
             if directive.scope != SentinelScope::Global || !facts.config_set {
                 continue;
             }
             let setting = declared.iter().find(|setting| has_name(directive, &setting.name)).copied();
-            differences.extend(self.global_directive(directive, facts, setting, live_settings));
+            differences.extend(self.compare_global_directive(directive, facts, setting, live_settings));
         }
-        differences.extend(self.loglevel(live_settings));
+        differences.extend(self.compare_loglevel(live_settings));
     }
 
     /// Compares one of Sentinel's own directives.
-    fn global_directive(
+    fn compare_global_directive(
         &self,
         directive: &SentinelDirective,
         facts: &SentinelFacts,
@@ -116,7 +116,7 @@ impl SentinelComparison<'_> {
         if let Some(reference) = setting.and_then(Setting::secret) {
             let Some(wanted) = self.secrets.get(reference) else {
                 let subject = Subject::Setting(facts.name.to_owned());
-                return Some(Change::unreadable(subject, missing(reference)).with_span(span));
+                return Some(Change::unreadable(subject, missing_secret_reason(reference)).with_span(span));
             };
             let actual = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
             return (wanted.0 != live).then(|| {
@@ -138,16 +138,16 @@ impl SentinelComparison<'_> {
             let risk =
                 "sentinels that require a password then refuse this one; check their ACL LIST".to_owned();
             let commands = vec![ServerCommand::new(["SENTINEL", "CONFIG", "SET", facts.name, wanted])];
-            difference.action(Action::AfterCheck { risk, user: None, commands })
+            difference.action(Action::Risky { risk, user: None, commands })
         } else {
             difference
         })
     }
 
-    fn loglevel(&self, live_settings: &LiveSettings) -> Option<Change> {
+    fn compare_loglevel(&self, live_settings: &LiveSettings) -> Option<Change> {
         let live = live_settings.get(LOGLEVEL)?;
-        let setting = self.set.setting(self.sentinel, LOGLEVEL);
-        let wanted = loglevel(self.set, self.sentinel, self.identity.version)?;
+        let setting = self.sentinel_set.setting(self.sentinel, LOGLEVEL);
+        let wanted = loglevel(self.sentinel_set, self.sentinel, self.identity.version)?;
         let span = setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
         let actual = ComparedValue::Text(String::from_utf8_lossy(live).into_owned());
         let differs = wanted.as_bytes() != live;
@@ -155,18 +155,21 @@ impl SentinelComparison<'_> {
     }
 
     /// Compares its users, if the version has any. Users in `user` lines or an `aclfile` are not compared.
-    fn users(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
+    fn compare_users(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
         let features = behaviour(self.identity.engine, self.identity.version);
-        let setting = |name| self.set.setting(self.sentinel, name);
-        let has_declared_users = !self.set.users.is_empty();
+        let setting = |name| self.sentinel_set.setting(self.sentinel, name);
+        let has_declared_users = !self.sentinel_set.users.is_empty();
         let has_raw_users = ["user", "aclfile"].iter().any(|name| setting(name).is_some());
         if (has_raw_users && !has_declared_users) || !features.is_some_and(|features| features.users) {
             return;
         }
         match &reported.users {
             Ok(lines) => {
-                let declared =
-                    users::DeclaredUsers::for_sentinel(self.set, self.sentinel, self.identity.engine);
+                let declared = users::DeclaredUsers::for_sentinel(
+                    self.sentinel_set,
+                    self.sentinel,
+                    self.identity.engine,
+                );
                 users::compare(&declared, self.identity, &lines.0, self.secrets, false, differences);
             }
             Err(error) => {
@@ -192,7 +195,7 @@ pub(super) fn loglevel(set: &SentinelSet, sentinel: &Sentinel, version: Version)
 
 /// The declared value of a setting with one argument, or the default.
 pub(super) fn value_or_default<'v>(declared: Option<&'v Setting>, facts: &SentinelFacts) -> &'v str {
-    declared.and_then(Setting::text).or(facts.default).unwrap_or_default()
+    declared.and_then(Setting::first_arg).or(facts.default).unwrap_or_default()
 }
 
 /// A setting that differs. `span` is where it is declared, or `None` for a default.

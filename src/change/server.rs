@@ -21,7 +21,7 @@ pub(super) fn compare(
 ) -> Vec<Change> {
     let identity = &server.identity;
     let mut changes = Vec::new();
-    changes.extend(version(identity, &deployment.target, deployment.version_span));
+    changes.extend(compare_version(identity, &deployment.target, deployment.version_span));
     changes.extend(serving::compare(server));
     match &server.settings {
         Ok(printed) => {
@@ -52,7 +52,7 @@ pub(super) fn compare(
 }
 
 /// Compares the engine and the version with the declared ones. `span` is where the version is declared.
-pub(super) fn version(identity: &Identity, target: &Target, span: Span) -> Option<Change> {
+pub(super) fn compare_version(identity: &Identity, target: &Target, span: Span) -> Option<Change> {
     let matches_spec = identity.engine == target.engine
         && identity.fork.is_none()
         && target.versions.contains(identity.version);

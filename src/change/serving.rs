@@ -1,7 +1,7 @@
 //! Reports servers that are still loading or refuse writes. They need attention even if all settings match the spec.
 
 use crate::live::{InfoFields, ServerState};
-use crate::servers::errors::see_page;
+use crate::servers::errors::explain_hint;
 
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -32,7 +32,8 @@ pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, Strin
         let value = reported.settings.as_ref().ok().and_then(|settings| settings.get(name));
         String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
     };
-    let disk_advice = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
+    let disk_advice =
+        || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
     let mut errors = Vec::new();
     let stops_writes = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
     if stops_writes && field_is("rdb_last_bgsave_status", "err") {
@@ -63,7 +64,7 @@ pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, Strin
 
 /// A server that refuses writes with an error.
 fn write_error_change(error: &str, reason: String, fix: &str) -> Change {
-    let fix = format!("{fix}{}", see_page(error));
+    let fix = format!("{fix}{}", explain_hint(error));
     let [wanted, live] =
         ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(ComparedValue::Text);
     Change::new(Subject::State, ChangeClass::Changed, wanted, live).note(reason).action(Action::Manual(fix))

@@ -9,15 +9,15 @@ use crate::servers::catalog::{DirectiveFacts, Version};
 use crate::servers::value::{Value, parse_config_get};
 use crate::spec::SecretRef;
 
-use super::hazards::hazard;
-use super::secrets::{SecretCache, missing};
+use super::hazards::hazard_warning;
+use super::secrets::{SecretCache, missing_secret_reason};
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
 /// The note for a server without a password.
-pub(super) const ANONYMOUS_ACCESS: &str = "anyone who reaches the port can use the server";
+pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
 
 pub(super) struct SettingsComparison<'s> {
     pub(super) deployment: &'s Deployment,
@@ -44,7 +44,7 @@ impl SettingsComparison<'_> {
             }
             changes.extend(match live_value(row.facts, printed) {
                 Some(live) => self.difference(&row, live),
-                None => unreported(&row),
+                None => unreported_setting_change(&row),
             });
         }
     }
@@ -54,7 +54,7 @@ impl SettingsComparison<'_> {
         let compare_value = |value: &Value| {
             let differs = !self.equals(row, value, live);
             differs.then(|| {
-                let action = action(row, live, value, self.identity.version);
+                let action = config_set_action(row, live, value, self.identity.version);
                 setting_change(row, display(value), self.display_live(row, live), action)
             })
         };
@@ -67,12 +67,12 @@ impl SettingsComparison<'_> {
                     // CONFIG SET would remove all passwords of the default user, and let everyone in.
                     let resets_acl_passwords = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
                     let action =
-                        if resets_acl_passwords { Action::Restart } else { action(row, live, value, self.identity.version) };
+                        if resets_acl_passwords { Action::Restart } else { config_set_action(row, live, value, self.identity.version) };
                     setting_change(row, ComparedValue::Absent, actual, action)
                 })
             }
             ExpectedValue::Value(value) => compare_value(value),
-            ExpectedValue::Secret(reference) => self.secret(row, reference, live),
+            ExpectedValue::Secret(reference) => self.compare_secret(row, reference, live),
             ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
                 compare_value(value).map(|difference| match row.setting {
                     Some(_) => difference.note(
@@ -91,7 +91,7 @@ impl SettingsComparison<'_> {
 
     fn equals(&self, row: &ConfigRow<'_>, value: &Value, live: &[u8]) -> bool {
         let (engine, version) = (self.identity.engine, self.identity.version);
-        let printed = value.printed(row.directive, version);
+        let printed = value.to_config_get(row.directive, version);
         if printed == live {
             return true;
         }
@@ -111,21 +111,21 @@ impl SettingsComparison<'_> {
     fn display(&self, row: &ConfigRow<'_>, value: &Value) -> String {
         match value {
             Value::Events(_) => {
-                let printed = value.printed(row.directive, self.identity.version);
+                let printed = value.to_config_get(row.directive, self.identity.version);
                 String::from_utf8_lossy(&printed).into_owned()
             }
             value => value.to_string(),
         }
     }
 
-    fn secret(&self, row: &ConfigRow<'_>, reference: &SecretRef, live: &[u8]) -> Option<Change> {
+    fn compare_secret(&self, row: &ConfigRow<'_>, reference: &SecretRef, live: &[u8]) -> Option<Change> {
         let is_set = !live.is_empty();
         match self.secrets.get(reference) {
             Some(wanted) if wanted.0 == live => None,
             // If no password is set, the server differs whatever the secret is.
             None if is_set => {
                 let subject = Subject::Setting(row.facts.name.to_owned());
-                Some(Change::unreadable(subject, missing(reference)).with_span(span(row)))
+                Some(Change::unreadable(subject, missing_secret_reason(reference)).with_span(span(row)))
             }
             _ => {
                 let set = ServerCommand::new(["CONFIG", "SET", row.facts.name]).password("", reference);
@@ -143,13 +143,13 @@ impl SettingsComparison<'_> {
 
 /// A server without the password that it should have; the command sets it.
 fn missing_requirepass(row: &ConfigRow<'_>, set: ServerCommand) -> Change {
-    let action = Action::AfterCheck {
+    let action = Action::Risky {
         risk: "clients that send no password can then no longer connect. See who is connected".to_owned(),
         user: Some("default".to_owned()),
-        commands: vec![ServerCommand { without_login: true, ..set }],
+        commands: vec![ServerCommand { skip_auth: true, ..set }],
     };
     let difference =
-        setting_change(row, ComparedValue::Secret, ComparedValue::Absent, action).note(ANONYMOUS_ACCESS);
+        setting_change(row, ComparedValue::Secret, ComparedValue::Absent, action).note(ANONYMOUS_ACCESS_NOTE);
     Change { allows_anonymous_access: true, ..difference }
 }
 
@@ -165,7 +165,7 @@ fn live_value<'p>(facts: &DirectiveFacts, printed: &'p LiveSettings) -> Option<&
 }
 
 /// A setting that the server does not show, although its version has it.
-fn unreported(row: &ConfigRow<'_>) -> Option<Change> {
+fn unreported_setting_change(row: &ConfigRow<'_>) -> Option<Change> {
     let setting = row.setting?;
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &setting.value {
@@ -184,7 +184,7 @@ fn unreported(row: &ConfigRow<'_>) -> Option<Change> {
 fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change {
     let live: Option<u32> = std::str::from_utf8(live).ok().and_then(|text| text.parse().ok());
     let (Value::Integer(wanted), Some(live)) = (wanted, live) else { return difference };
-    let limit = u64::from(live) + Service::RESERVED_FILES;
+    let limit = u64::from(live) + Service::RESERVED_FDS;
     let is_usual = limit >= MIN_USUAL_FILE_LIMIT && (limit.is_power_of_two() || limit.is_multiple_of(1000));
     if i128::from(live) < *wanted && is_usual {
         let note = format!(
@@ -197,8 +197,8 @@ fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change
 }
 
 /// How to set the wanted value.
-fn action(row: &ConfigRow<'_>, live: &[u8], wanted: &Value, version: Version) -> Action {
-    let Ok(printed) = String::from_utf8(wanted.printed(row.directive, version)) else {
+fn config_set_action(row: &ConfigRow<'_>, live: &[u8], wanted: &Value, version: Version) -> Action {
+    let Ok(printed) = String::from_utf8(wanted.to_config_get(row.directive, version)) else {
         return Action::Restart;
     };
     // CONFIG SET accepts sizes with units.
@@ -215,8 +215,8 @@ fn guarded_action(row: &ConfigRow<'_>, live: &str, wanted: &str, command: Server
     let is_refused = DISABLE_ONLY.contains(&row.facts.name) && wanted == "yes";
     let at_runtime = row.facts.runtime && !row.facts.protected && !is_refused;
     let commands = if at_runtime { vec![command] } else { Vec::new() };
-    match hazard(row.directive.name, live, wanted) {
-        Some(risk) => Action::AfterCheck { risk: risk.to_owned(), user: None, commands },
+    match hazard_warning(row.directive.name, live, wanted) {
+        Some(risk) => Action::Risky { risk: risk.to_owned(), user: None, commands },
         None if at_runtime => Action::Commands(commands),
         None => Action::Restart,
     }

@@ -8,17 +8,17 @@ pub(crate) struct DriftTotals {
     /// All selected nodes.
     pub nodes: usize,
     /// Nodes that could not be checked.
-    pub unobserved: usize,
+    pub unchecked_nodes: usize,
     /// Differences that count as drift.
-    pub drift: usize,
+    pub differences: usize,
     /// Nodes that have such differences.
-    pub drifted: usize,
+    pub drifted_nodes: usize,
     /// Expected changes, if they do not count as drift.
-    pub expected: usize,
+    pub expected_changes: usize,
     /// Items that could not be compared, on nodes that answered.
-    pub unreadable: usize,
+    pub unreadable_items: usize,
     /// Differences that a baseline accepts.
-    pub accepted: usize,
+    pub accepted_differences: usize,
 }
 
 impl DriftTotals {
@@ -26,26 +26,26 @@ impl DriftTotals {
     pub(crate) fn new(reports: &[NodeReport<'_>], deny_expected: bool) -> Self {
         let mut totals = DriftTotals { nodes: reports.len(), ..DriftTotals::default() };
         for report in reports {
-            totals.unobserved += usize::from(report.outcome.is_err());
-            totals.accepted += report.accepted.len();
-            let before = totals.drift;
+            totals.unchecked_nodes += usize::from(report.outcome.is_err());
+            totals.accepted_differences += report.accepted.len();
+            let before = totals.differences;
             for change in report.differences() {
                 match change.class {
-                    class if class.counts_as_drift(deny_expected) => totals.drift += 1,
-                    ChangeClass::Unreadable => totals.unreadable += 1,
+                    class if class.counts_as_drift(deny_expected) => totals.differences += 1,
+                    ChangeClass::Unreadable => totals.unreadable_items += 1,
                     ChangeClass::Changed
                     | ChangeClass::NotInSpec
                     | ChangeClass::AtRestart
-                    | ChangeClass::Expected => totals.expected += 1,
+                    | ChangeClass::Expected => totals.expected_changes += 1,
                 }
             }
-            totals.drifted += usize::from(totals.drift > before);
+            totals.drifted_nodes += usize::from(totals.differences > before);
         }
         totals
     }
 
     /// Nodes and items that could not be checked.
-    pub(crate) fn unknown(&self) -> usize {
-        self.unobserved + self.unreadable
+    pub(crate) fn unchecked_or_unreadable(&self) -> usize {
+        self.unchecked_nodes + self.unreadable_items
     }
 }

@@ -205,7 +205,7 @@ pub enum Action {
     /// Commands for the running server, in this order. They are safe in its current state.
     Commands(Vec<ServerCommand>),
     /// Commands, or a restart if there are none, that could lose data or drop connections.
-    AfterCheck {
+    Risky {
         /// What can happen, and what to check first.
         risk: String,
         /// The user whose clients may be disconnected.
@@ -228,22 +228,22 @@ impl Action {
     }
 
     /// A restart with a risk to check first.
-    pub(super) fn restart_after_check(risk: &str) -> Self {
-        Action::AfterCheck { risk: risk.to_owned(), user: None, commands: Vec::new() }
+    pub(super) fn risky_restart(risk: &str) -> Self {
+        Action::Risky { risk: risk.to_owned(), user: None, commands: Vec::new() }
     }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerCommand {
     /// The command name and arguments, unquoted.
-    pub words: Vec<String>,
+    pub args: Vec<String>,
     /// A password, which is the last argument.
     pub password: Option<PasswordArgument>,
     /// Passwords that this command removes and later commands add again. It must not run unless all of these secrets
     /// are available.
     pub required_secrets: Vec<SecretRef>,
     /// Whether to send the command without `AUTH`, which the server would reject because it has no password yet.
-    pub without_login: bool,
+    pub skip_auth: bool,
 }
 
 /// An argument with a password that is looked up when the command runs.
@@ -256,17 +256,17 @@ pub struct PasswordArgument {
 
 impl ServerCommand {
     pub(super) fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
-        ServerCommand { words: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
+        ServerCommand { args: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
     }
 
     /// The command without its arguments: `CONFIG SET`.
     pub fn name(&self) -> String {
-        let length = match self.words.first().map(String::as_str) {
-            Some("SENTINEL") if self.words.get(1).is_some_and(|word| word == "CONFIG") => 3,
+        let length = match self.args.first().map(String::as_str) {
+            Some("SENTINEL") if self.args.get(1).is_some_and(|word| word == "CONFIG") => 3,
             Some("ACL" | "CONFIG" | "SENTINEL" | "CLIENT" | "CLUSTER") => 2,
             _ => 1,
         };
-        self.words.iter().take(length).map(String::as_str).collect::<Vec<_>>().join(" ")
+        self.args.iter().take(length).map(String::as_str).collect::<Vec<_>>().join(" ")
     }
 
     /// Adds a password as the last argument.
@@ -290,7 +290,7 @@ pub struct Change {
     pub span: Option<Span>,
     pub note: Option<String>,
     /// Where it comes from, if there are copies of the host's files.
-    pub source: Option<DriftSource>,
+    pub drift_source: Option<DriftSource>,
     /// Whether it allows anonymous access. Such a difference is reported first.
     pub allows_anonymous_access: bool,
 }
@@ -310,7 +310,7 @@ impl Change {
             action: None,
             span: None,
             note: None,
-            source: None,
+            drift_source: None,
             allows_anonymous_access: false,
         }
     }
@@ -319,9 +319,7 @@ impl Change {
         match &self.action {
             Some(Action::Restart) => true,
             // Removed servers are not restarted.
-            Some(Action::AfterCheck { commands, .. }) => {
-                commands.is_empty() && self.subject != Subject::Server
-            }
+            Some(Action::Risky { commands, .. }) => commands.is_empty() && self.subject != Subject::Server,
             _ => false,
         }
     }

@@ -13,8 +13,8 @@ use crate::servers::text::acl::{AclFile, AclRule, Sensitive, write_rule};
 use crate::servers::value::Value;
 use crate::spec::UserPassword;
 
-use super::secrets::{SecretCache, missing};
-use super::settings::ANONYMOUS_ACCESS;
+use super::secrets::{SecretCache, missing_secret_reason};
+use super::settings::ANONYMOUS_ACCESS_NOTE;
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 /// The user of a connection that has not logged in.
@@ -28,7 +28,7 @@ pub(super) struct ExpectedUser {
     pub(super) rules: Vec<AclRule>,
     span: Option<Span>,
     /// Why a password is not known on this machine.
-    missing: Option<String>,
+    missing_secret_reason: Option<String>,
     rules_without_passwords: Vec<AclRule>,
     /// Its password references, with their hashes if this machine has them.
     passwords: Vec<(UserPassword, Option<String>)>,
@@ -49,7 +49,7 @@ pub(super) struct DeclaredUsers<'d> {
     /// The password of the built-in default user.
     pub(super) requirepass: Option<&'d Setting>,
     /// `acl-pubsub-default`.
-    pub(super) channels: Option<&'d Setting>,
+    pub(super) acl_pubsub_default: Option<&'d Setting>,
     /// Where the deployment or sentinel set is declared.
     pub(super) span: Span,
     /// The catalog for the server's engine.
@@ -61,7 +61,7 @@ impl<'d> DeclaredUsers<'d> {
         DeclaredUsers {
             users: &deployment.users,
             requirepass: deployment.setting(node, "requirepass"),
-            channels: deployment.setting(node, "acl-pubsub-default"),
+            acl_pubsub_default: deployment.setting(node, "acl-pubsub-default"),
             span: deployment.name.span,
             catalog: deployment.target.catalog_for(engine),
         }
@@ -71,7 +71,7 @@ impl<'d> DeclaredUsers<'d> {
         DeclaredUsers {
             users: &set.users,
             requirepass: set.setting(sentinel, "requirepass"),
-            channels: set.setting(sentinel, "acl-pubsub-default"),
+            acl_pubsub_default: set.setting(sentinel, "acl-pubsub-default"),
             span: set.name.span,
             catalog: set.target.catalog_for(engine),
         }
@@ -91,9 +91,9 @@ pub(super) fn compare(
     let comparison = AclComparison {
         catalog: declared.catalog,
         version: identity.version,
-        channels_open: channels_open(declared.channels, identity),
+        channels_open: channels_open(declared.acl_pubsub_default, identity),
     };
-    let mut wanted = wanted(declared, identity.version, secrets);
+    let mut wanted = expected_users(declared, identity.version, secrets);
     let (found, incomplete) = parse_acl_list(lines);
     for (name, live) in found {
         let user = wanted.remove(&name);
@@ -105,7 +105,7 @@ pub(super) fn compare(
                 differences.extend(comparison.difference(subject, &user, &live, skip_passwords));
             }
             (None, Ok(live)) => {
-                let action = Action::AfterCheck {
+                let action = Action::Risky {
                     risk: "declare it, or delete it if no one needs it, which disconnects its clients. See who they are"
                         .to_owned(),
                     commands: vec![ServerCommand::new(["ACL", "DELUSER", name.as_str()])],
@@ -126,7 +126,7 @@ pub(super) fn compare(
         return;
     }
     for (name, user) in wanted {
-        let action = Action::Commands(create(&name, &user));
+        let action = Action::Commands(create_user_commands(&name, &user));
         let wanted = ComparedValue::Text(display_rules(&user.rules));
         differences.push(
             Change::new(Subject::User(name), ChangeClass::Changed, wanted, ComparedValue::Absent)
@@ -150,28 +150,31 @@ impl AclComparison {
         live: &[AclRule],
         skip_passwords: bool,
     ) -> Vec<Change> {
-        if declared.missing.is_none() && are_equal(&declared.rules, live) {
+        if declared.missing_secret_reason.is_none() && are_equal(&declared.rules, live) {
             return Vec::new();
         }
-        let (wanted, actual) = (self.state(&declared.rules), self.state(live));
+        let (wanted, actual) = (self.effective_user(&declared.rules), self.effective_user(live));
         let same_passwords = wanted.hashes == actual.hashes;
-        let permission_notes = differences(&wanted, &actual, skip_passwords);
+        let permission_notes = describe_permission_differences(&wanted, &actual, skip_passwords);
         let name = subject.name().unwrap_or_default().to_owned();
         let unreadable_password = declared
-            .missing
+            .missing_secret_reason
             .as_ref()
             .filter(|_| !skip_passwords)
             .map(|reason| Change::unreadable(subject.clone(), reason.clone()).with_span(declared.span));
         if !permission_notes.is_empty() {
             let mut notes = permission_notes;
-            let passwords_differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
+            let passwords_differ =
+                !skip_passwords && declared.missing_secret_reason.is_none() && !same_passwords;
             notes.extend(passwords_differ.then(|| "its passwords differ".to_owned()));
-            let allows_anonymous_access = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
-            notes.extend(allows_anonymous_access.then(|| ANONYMOUS_ACCESS.to_owned()));
+            let allows_anonymous_access = name == DEFAULT_USER
+                && is_usable_without_password(&actual)
+                && !is_usable_without_password(&wanted);
+            notes.extend(allows_anonymous_access.then(|| ANONYMOUS_ACCESS_NOTE.to_owned()));
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
-                passwords_differ && !actual.permissions.nopass && matches!(action, Action::AfterCheck { .. });
+                passwords_differ && !actual.permissions.nopass && matches!(action, Action::Risky { .. });
             let missing =
                 add_separately.then(|| missing_passwords(&subject, declared, &wanted, &actual)).flatten();
             let [wanted_rules, live_rules] =
@@ -183,7 +186,7 @@ impl AclComparison {
             let difference = Change { allows_anonymous_access, ..difference };
             return std::iter::once(difference).chain(missing).chain(unreadable_password).collect();
         }
-        if declared.missing.is_some() || skip_passwords || same_passwords {
+        if declared.missing_secret_reason.is_some() || skip_passwords || same_passwords {
             return unreadable_password.into_iter().collect();
         }
         let missing = missing_passwords(&subject, declared, &wanted, &actual);
@@ -201,14 +204,14 @@ impl AclComparison {
         if wanted.permissions.nopass && !actual.permissions.nopass {
             let risk = "anyone who reaches the port then gets in without a password; check who can";
             let commands = self.setuser_commands(name, declared, wanted, actual);
-            return Action::AfterCheck { risk: risk.to_owned(), user: None, commands };
+            return Action::Risky { risk: risk.to_owned(), user: None, commands };
         }
         let commands = self.setuser_commands(name, declared, wanted, actual);
         if !may_disconnect(declared, wanted, actual) {
             return Action::Commands(commands);
         }
         let risk = "clients that use it may lose their login or rights. See who they are".to_owned();
-        Action::AfterCheck { risk, user: Some(name.to_owned()), commands }
+        Action::Risky { risk, user: Some(name.to_owned()), commands }
     }
 
     /// The commands that give a user the permissions in the spec and its missing passwords.
@@ -221,7 +224,8 @@ impl AclComparison {
     ) -> Vec<ServerCommand> {
         let is_at_least = |major, minor| self.version >= Version::new(major, minor, 0);
         let mut words = vec!["ACL", "SETUSER", name, "resetkeys"];
-        let has_extra_passwords = declared.missing.is_none() && !actual.hashes.is_subset(&wanted.hashes);
+        let has_extra_passwords =
+            declared.missing_secret_reason.is_none() && !actual.hashes.is_subset(&wanted.hashes);
         let resets = has_extra_passwords || actual.permissions.nopass != wanted.permissions.nopass;
         words.extend(resets.then_some("resetpass"));
         // The state of a new user, as after `reset`.
@@ -237,7 +241,7 @@ impl AclComparison {
         std::iter::once(command).chain(add_missing_passwords(name, declared, &actual.hashes)).collect()
     }
 
-    fn state(&self, rules: &[AclRule]) -> EffectiveUser {
+    fn effective_user(&self, rules: &[AclRule]) -> EffectiveUser {
         let mut state = EffectiveUser {
             permissions: evaluate_rules(rules, self.catalog, self.version, self.channels_open),
             hashes: BTreeSet::new(),
@@ -268,7 +272,11 @@ fn are_equal(rules: &[AclRule], other: &[AclRule]) -> bool {
 }
 
 /// How the live state of a user differs from the wanted one, apart from passwords.
-fn differences(wanted: &EffectiveUser, actual: &EffectiveUser, skip_passwords: bool) -> Vec<String> {
+fn describe_permission_differences(
+    wanted: &EffectiveUser,
+    actual: &EffectiveUser,
+    skip_passwords: bool,
+) -> Vec<String> {
     let mut notes = Vec::new();
     if wanted.permissions.enabled != actual.permissions.enabled {
         notes.push(if actual.permissions.enabled { "it is on" } else { "it is off" }.to_owned());
@@ -328,7 +336,7 @@ pub(super) fn abbreviated_list(names: &[String]) -> String {
 }
 
 /// The users that the server should have, by name.
-pub(super) fn wanted(
+pub(super) fn expected_users(
     declared: &DeclaredUsers<'_>,
     version: Version,
     secrets: &SecretCache<'_>,
@@ -348,7 +356,7 @@ fn expected_user(user: &User, secrets: &SecretCache<'_>) -> ExpectedUser {
         match secret.as_ref().map(|secret| password_hash(&password.value, secret)) {
             Some(Some(hash)) => hashes.push(AclRule::AddHash(Sensitive(hash))),
             Some(None) => reason = Some(format!("not compared: {} is not a SHA-256", password.value.secret)),
-            None => reason = Some(missing(&password.value.secret)),
+            None => reason = Some(missing_secret_reason(&password.value.secret)),
         }
     }
     // Any password removes `nopass`, even if it is missing on this machine.
@@ -359,7 +367,13 @@ fn expected_user(user: &User, secrets: &SecretCache<'_>) -> ExpectedUser {
     let index = password_index(&rules);
     rules.splice(index..index, hashes);
     let passwords = user.passwords.iter().map(|password| with_hash(&password.value, secrets)).collect();
-    ExpectedUser { rules, span: Some(user.name.span), missing: reason, rules_without_passwords, passwords }
+    ExpectedUser {
+        rules,
+        span: Some(user.name.span),
+        missing_secret_reason: reason,
+        rules_without_passwords,
+        passwords,
+    }
 }
 
 /// The default user of a server without declared users. It has all permissions, and `requirepass` as its password if there
@@ -377,7 +391,7 @@ fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secre
         None => rules.push(AclRule::NoPass),
         Some(reference) => match secrets.get(reference) {
             Some(secret) => rules.push(AclRule::AddHash(Sensitive(sha256_hex(&secret.0)))),
-            None => reason = Some(missing(reference)),
+            None => reason = Some(missing_secret_reason(reference)),
         },
     }
     let mut all = vec![AclRule::AllKeys];
@@ -390,7 +404,13 @@ fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secre
     rules.extend(all);
     let span = requirepass.and_then(|setting| setting.value_span).unwrap_or(declared.span);
     let passwords = reference.into_iter().map(|reference| with_hash(&reference.into(), secrets)).collect();
-    ExpectedUser { rules, span: Some(span), missing: reason, rules_without_passwords, passwords }
+    ExpectedUser {
+        rules,
+        span: Some(span),
+        missing_secret_reason: reason,
+        rules_without_passwords,
+        passwords,
+    }
 }
 
 /// A password reference, with its hash if this machine has it.
@@ -437,7 +457,7 @@ fn other_passwords(
         let commands = with_all_passwords(reset, name, declared);
         let risk = "clients with other passwords than in the spec can then no longer log in. Make sure that none of these uses one";
         let action = if may_disconnect(declared, wanted, actual) {
-            Action::AfterCheck { risk: risk.to_owned(), user: Some(name.to_owned()), commands }
+            Action::Risky { risk: risk.to_owned(), user: Some(name.to_owned()), commands }
         } else {
             Action::Commands(commands)
         };
@@ -449,7 +469,7 @@ fn other_passwords(
 }
 
 /// Whether anyone can log in and run commands.
-fn is_open(state: &EffectiveUser) -> bool {
+fn is_usable_without_password(state: &EffectiveUser) -> bool {
     state.permissions.enabled && state.permissions.nopass && !state.permissions.root.has_no_commands()
 }
 
@@ -459,7 +479,7 @@ fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &Effe
     let can_log_in = from.enabled && (from.nopass || !actual.hashes.is_empty());
     let keeps_login = to.enabled
         && to.nopass == from.nopass
-        && (declared.missing.is_some() || actual.hashes.is_subset(&wanted.hashes));
+        && (declared.missing_secret_reason.is_some() || actual.hashes.is_subset(&wanted.hashes));
     let keeps_permissions = to.root.includes(&from.root) && from.selectors.is_empty();
     can_log_in && !(keeps_login && keeps_permissions)
 }
@@ -489,7 +509,7 @@ fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, Strin
 
 /// Whether new users may use all channels.
 pub(super) fn channels_open(acl_pubsub_default: Option<&Setting>, identity: &Identity) -> bool {
-    if let Some(SettingValue::Value(Value::Word(word))) = acl_pubsub_default.map(|setting| &setting.value) {
+    if let Some(SettingValue::Value(Value::Enum(word))) = acl_pubsub_default.map(|setting| &setting.value) {
         return *word == "allchannels";
     }
     acl::behaviour(identity.engine, identity.version).is_some_and(|behaviour| behaviour.channels_open)
@@ -518,7 +538,7 @@ fn rule_text(rule: &AclRule) -> Option<String> {
 }
 
 /// The commands that create a user as in the spec.
-fn create(name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
+fn create_user_commands(name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
     with_all_passwords(with_rules(&["ACL", "SETUSER", name, "reset"], declared), name, declared)
 }
 
@@ -557,7 +577,7 @@ fn password_prefix(password: &UserPassword) -> &'static str {
 /// Adds a user's rules to a command, without passwords.
 fn with_rules(words: &[&str], declared: &ExpectedUser) -> ServerCommand {
     let mut command = ServerCommand::new(words.iter().copied());
-    command.words.extend(
+    command.args.extend(
         declared.rules_without_passwords.iter().filter(|rule| !is_password(rule)).filter_map(rule_text),
     );
     command

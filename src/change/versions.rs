@@ -8,7 +8,7 @@ use crate::check::rules::exposed_version;
 use crate::diagnostic::{Diagnostic, Level, Rule, pluralize};
 use crate::live::{NodeState, ServerState};
 use crate::model::{AnyNode, Model};
-use crate::servers::catalog::vulnerability::exposure;
+use crate::servers::catalog::vulnerability::known_vulnerabilities;
 use crate::servers::catalog::{Engine, Target, Version, directive, supported_minors};
 use crate::spec::Date;
 
@@ -57,9 +57,10 @@ fn vulnerability_warning(
     version: Version,
     states: &[&(AnyNode<'_>, NodeState)],
 ) -> Option<String> {
-    let uses =
-        |name: &str| states.iter().copied().filter_map(server).any(|(_, reported)| uses(reported, name));
-    let exposure = exposure(engine, version, uses).filter(|_| !states.is_empty())?;
+    let uses = |name: &str| {
+        states.iter().copied().filter_map(server).any(|(_, reported)| is_setting_enabled(reported, name))
+    };
+    let exposure = known_vulnerabilities(engine, version, uses).filter(|_| !states.is_empty())?;
     let ids: Vec<&str> =
         exposure.vulnerabilities.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
     Some(format!(
@@ -67,8 +68,8 @@ fn vulnerability_warning(
         engine.title(),
         pluralize(states.len(), "node"),
         ids.join(", "),
-        exposure.advice(engine, version),
-        exposure.caveat()
+        exposure.upgrade_advice(engine, version),
+        exposure.backport_note()
     ))
 }
 
@@ -94,7 +95,7 @@ fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target
 }
 
 /// Whether a setting that is off by default is on.
-fn uses(server: &ServerState, name: &str) -> bool {
+fn is_setting_enabled(server: &ServerState, name: &str) -> bool {
     let value = server.settings.as_ref().ok().and_then(|settings| settings.get(name));
     value.is_some_and(|value| !matches!(value, b"" | b"0" | b"no"))
 }

@@ -44,7 +44,7 @@ pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
         "bind",
         "protected-mode",
     ];
-    NAMES.iter().any(|name| deployment.invalid.contains(*name))
+    NAMES.iter().any(|name| deployment.invalid_settings.contains(*name))
 }
 
 /// The default user, if users are declared or derived.
@@ -89,7 +89,7 @@ pub(super) fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
 }
 
 /// Whether protected mode refuses other hosts if no password is needed.
-pub(super) fn is_protected(deployment: &Deployment, node: &Node) -> bool {
+pub(super) fn protected_mode_applies(deployment: &Deployment, node: &Node) -> bool {
     let value = |name| deployment.setting(node, name).map(|setting| &setting.value);
     let off = value("protected-mode") == Some(&SettingValue::Value(Value::Bool(false)));
     let bound = !matches!(value("bind"), None | Some(SettingValue::Value(Value::Addresses(_))))
@@ -99,7 +99,8 @@ pub(super) fn is_protected(deployment: &Deployment, node: &Node) -> bool {
 
 /// Whether a node only accepts clients on its own host.
 pub(super) fn refuses_other_hosts(deployment: &Deployment, node: &Node) -> bool {
-    is_protected(deployment, node) && authentication(deployment, node) == Authentication::NotRequired
+    protected_mode_applies(deployment, node)
+        && authentication(deployment, node) == Authentication::NotRequired
 }
 
 /// Whether a password is set. An empty one does not count.
@@ -123,7 +124,7 @@ pub(super) fn is_harmless(permissions: &Permissions) -> bool {
 
 /// How widely a server is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Reach {
+pub(super) enum Reachability {
     /// From its own host.
     Host,
     /// From other hosts.
@@ -133,11 +134,11 @@ pub(super) enum Reach {
 }
 
 /// How widely a node is reachable, based on its `bind` addresses; `None` if they are unknown.
-pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Reach> {
+pub(super) fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Option<Reachability> {
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
     let Some(bind) = node.overrides.get("bind").or_else(|| shared.get("bind")) else {
-        return Some(address_reach(host).max(Reach::Network));
+        return Some(address_reachability(host).max(Reachability::Network));
     };
     let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };
     let reach_of_address = |address: &Vec<u8>| {
@@ -145,18 +146,22 @@ pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Rea
         let text = text.strip_prefix('-').unwrap_or(&text);
         // Listening on all addresses includes the declared one, and possibly others.
         let is_wildcard = matches!(text, "*" | "0.0.0.0" | "::" | "::*");
-        if is_wildcard { address_reach(host).max(Reach::Network) } else { address_reach(text) }
+        if is_wildcard {
+            address_reachability(host).max(Reachability::Network)
+        } else {
+            address_reachability(text)
+        }
     };
     addresses.iter().map(reach_of_address).max()
 }
 
 /// How widely an address is reachable. For a host name, all we know is that other hosts reach it.
-pub(super) fn address_reach(address: &str) -> Reach {
+pub(super) fn address_reachability(address: &str) -> Reachability {
     match address.parse::<IpAddr>() {
-        Ok(ip) if ip.is_loopback() => Reach::Host,
-        Ok(ip) if is_public(ip) => Reach::Internet,
-        Err(_) if address == "localhost" => Reach::Host,
-        _ => Reach::Network,
+        Ok(ip) if ip.is_loopback() => Reachability::Host,
+        Ok(ip) if is_public(ip) => Reachability::Internet,
+        Err(_) if address == "localhost" => Reachability::Host,
+        _ => Reachability::Network,
     }
 }
 
@@ -197,7 +202,7 @@ pub(super) fn requires_client_certificate(deployment: &Deployment, node: &Node) 
     };
     let plain = number("port") != Some(0);
     let auth = deployment.setting(node, "tls-auth-clients").map(|setting| &setting.value);
-    let is_required = matches!(auth, None | Some(SettingValue::Value(Value::Word("yes"))));
+    let is_required = matches!(auth, None | Some(SettingValue::Value(Value::Enum("yes"))));
     !plain && number("tls-port").is_some_and(|port| port != 0) && is_required
 }
 
@@ -215,7 +220,7 @@ pub(super) fn format_acl_rule(rule: &AclRule) -> String {
 }
 
 /// Names in backticks: all of them, or the first three and the number of others.
-pub(super) fn short_list(names: &[String]) -> String {
+pub(super) fn abbreviated_quoted_list(names: &[String]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match quoted.as_slice() {
         [] => String::new(),
@@ -252,21 +257,21 @@ mod tests {
             "::ffff:8.8.8.8",
             "cache-a.internal",
         ] {
-            assert_eq!(address_reach(private), Reach::Network, "{private}");
+            assert_eq!(address_reachability(private), Reachability::Network, "{private}");
         }
         for public in ["8.8.8.8", "100.63.0.1", "100.128.0.1", "172.32.0.1", "2a00:1450::1", "2606:4700::1"] {
-            assert_eq!(address_reach(public), Reach::Internet, "{public}");
+            assert_eq!(address_reachability(public), Reachability::Internet, "{public}");
         }
         for loopback in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
-            assert_eq!(address_reach(loopback), Reach::Host, "{loopback}");
+            assert_eq!(address_reachability(loopback), Reachability::Host, "{loopback}");
         }
     }
 
     #[test]
     fn lists_stay_short() {
         let names = |count: usize| (0..count).map(|index| format!("c{index}")).collect::<Vec<_>>();
-        assert_eq!(short_list(&names(1)), "`c0`");
-        assert_eq!(short_list(&names(3)), "`c0`, `c1` and `c2`");
-        assert_eq!(short_list(&names(5)), "`c0`, `c1`, `c2` and 2 more");
+        assert_eq!(abbreviated_quoted_list(&names(1)), "`c0`");
+        assert_eq!(abbreviated_quoted_list(&names(3)), "`c0`, `c1` and `c2`");
+        assert_eq!(abbreviated_quoted_list(&names(5)), "`c0`, `c1`, `c2` and 2 more");
     }
 }

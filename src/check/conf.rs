@@ -13,9 +13,9 @@ use crate::servers::text::acl::read_conf_user;
 use crate::servers::text::conf::{Arg, ConfDirective, ConfDoc, ConfLineKind};
 use crate::servers::text::{ByteRange, SyntaxErrorKind};
 use crate::servers::value::{
-    CommandRenames, FailureStage, FileSettings, HostNames, RenameError, StartupError,
-    UnknownDirectiveOutcome, Validation, Value, ValueError, file_rules, fold_lines, unknown_directive,
-    validate_directive, validate_sentinel,
+    CommandRenames, FailureStage, FileSettings, HostnamePolicy, RenameError, StartupError,
+    UnknownDirectiveOutcome, Validation, Value, ValueError, combine_lines, file_rules,
+    unknown_directive_outcome, validate_directive, validate_sentinel,
 };
 
 /// The kind of server that reads the file.
@@ -34,11 +34,11 @@ pub enum LineError {
     /// No version has such a directive.
     UnknownDirective(UnknownDirectiveOutcome),
     /// The arguments are rejected.
-    Rejected(ValueError),
+    InvalidValue(ValueError),
     /// A `user` line has a syntax error.
-    User(SyntaxErrorKind),
+    UserSyntax(SyntaxErrorKind),
     /// A rule of a user is rejected.
-    Rule(AclRuleError),
+    InvalidAclRule(AclRuleError),
     /// A `rename-command` is rejected.
     Rename(RenameError),
     /// Sentinel has no such directive.
@@ -54,7 +54,7 @@ impl LineError {
     pub(crate) fn stops_the_parser(&self) -> bool {
         match self {
             LineError::UnknownDirective(unknown) => *unknown == UnknownDirectiveOutcome::Fatal,
-            LineError::Rejected(reason) => reason.stage() == FailureStage::Parse,
+            LineError::InvalidValue(reason) => reason.stage() == FailureStage::Parse,
             _ => true,
         }
     }
@@ -63,15 +63,15 @@ impl LineError {
 impl fmt::Display for LineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LineError::Syntax(problem) | LineError::User(problem) => problem.fmt(f),
+            LineError::Syntax(problem) | LineError::UserSyntax(problem) => problem.fmt(f),
             LineError::UnknownDirective(UnknownDirectiveOutcome::Fatal) => {
                 f.write_str("no version has this directive")
             }
             LineError::UnknownDirective(_) => {
                 f.write_str("no version has this directive, but a module might")
             }
-            LineError::Rejected(reason) => reason.fmt(f),
-            LineError::Rule(problem) => problem.fmt(f),
+            LineError::InvalidValue(reason) => reason.fmt(f),
+            LineError::InvalidAclRule(problem) => problem.fmt(f),
             LineError::Rename(problem) => problem.fmt(f),
             LineError::UnknownSentinelDirective => f.write_str("Sentinel has no such directive"),
             LineError::NoSuchPrimary => f.write_str("no `monitor` line declares this primary"),
@@ -105,7 +105,7 @@ pub struct ConfVerdict {
     /// Combinations with which the server does not start.
     pub startup_errors: Vec<StartupError>,
     /// The index in `lines` of the error that the server reports: the first in the order in which it processes lines.
-    first: Option<usize>,
+    first_rejection_index: Option<usize>,
 }
 
 impl ConfVerdict {
@@ -116,7 +116,7 @@ impl ConfVerdict {
 
     /// The line at which the server stops.
     pub fn first_rejection(&self) -> Option<&LineVerdict> {
-        self.first.and_then(|index| self.lines.get(index))
+        self.first_rejection_index.and_then(|index| self.lines.get(index))
     }
 }
 
@@ -126,8 +126,13 @@ impl ConfVerdict {
 /// Sources: loadServerConfigFromString (config.c) and, for the order of Sentinel's lines,
 /// loadSentinelConfigFromQueue (sentinel.c), Redis 6.0.16 to 7.4.1.
 pub fn validate_conf(doc: &ConfDoc, target: &Target, mode: ServerMode) -> ConfVerdict {
-    let mut validator =
-        Validator { target, mode, renames: CommandRenames::default(), queue: Vec::new(), lines: Vec::new() };
+    let mut validator = Validator {
+        target,
+        mode,
+        renames: CommandRenames::default(),
+        deferred_sentinel_lines: Vec::new(),
+        lines: Vec::new(),
+    };
     for (index, line) in doc.lines().iter().enumerate() {
         match &line.kind {
             ConfLineKind::Blank | ConfLineKind::Comment => {}
@@ -135,19 +140,24 @@ pub fn validate_conf(doc: &ConfDoc, target: &Target, mode: ServerMode) -> ConfVe
                 let problem = Some(LineError::Syntax(error.kind));
                 validator.push(index, error.span, None, None, problem);
             }
-            ConfLineKind::Directive(line) => validator.line(index, line),
+            ConfLineKind::Directive(line) => validator.validate_line(index, line),
         }
     }
     let stops = |line: &LineVerdict| line.problem.as_ref().is_some_and(LineError::stops_the_parser);
     let mut first = validator.lines.iter().position(stops);
     // Sentinel's own lines are read after all others.
-    let sentinel_rejection = validator.sentinel_lines();
+    let sentinel_rejection = validator.validate_sentinel_lines();
     first = first
         .or(sentinel_rejection)
         .or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
     let settings = settings(doc, target);
     let combinations = file_rules(&settings, target);
-    ConfVerdict { lines: validator.lines, settings, startup_errors: combinations, first }
+    ConfVerdict {
+        lines: validator.lines,
+        settings,
+        startup_errors: combinations,
+        first_rejection_index: first,
+    }
 }
 
 struct Validator<'d> {
@@ -156,7 +166,7 @@ struct Validator<'d> {
     /// The effects of `rename-command` so far.
     renames: CommandRenames,
     /// Sentinel's own lines, each with the index of its verdict.
-    queue: Vec<(usize, &'d ConfDirective)>,
+    deferred_sentinel_lines: Vec<(usize, &'d ConfDirective)>,
     lines: Vec<LineVerdict>,
 }
 
@@ -172,10 +182,10 @@ impl<'d> Validator<'d> {
         self.lines.push(LineVerdict { line: index + 1, span, directive, validation, problem });
     }
 
-    fn line(&mut self, index: usize, line: &'d ConfDirective) {
-        let name = line.key();
+    fn validate_line(&mut self, index: usize, line: &'d ConfDirective) {
+        let name = line.lowercase_name();
         let Some((directive, spelling)) = catalog::directive_and_spelling(self.target, &name) else {
-            let unknown = unknown_directive(&name, line.args.len(), self.target);
+            let unknown = unknown_directive_outcome(&name, line.args.len(), self.target);
             let problem = (unknown != UnknownDirectiveOutcome::MaybeModuleSetting)
                 .then_some(LineError::UnknownDirective(unknown));
             return self.push(index, line.span(), None, None, problem);
@@ -187,61 +197,68 @@ impl<'d> Validator<'d> {
         });
         if special == Some(SpecialSyntax::Sentinel) && self.mode == ServerMode::Sentinel {
             if !line.args.is_empty() {
-                self.queue.push((self.lines.len(), line));
+                self.deferred_sentinel_lines.push((self.lines.len(), line));
             }
             return self.push(index, line.span(), Some(directive), None, None);
         }
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         let validation = validate_directive(directive, &args, self.target);
         let known = newest.is_none_or(|facts| facts.has_name(spelling));
-        let rejection = validation.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
-        let unknown = LineError::UnknownDirective(unknown_directive(&name, args.len(), self.target));
+        let rejection = validation.rejection().map(|(_, reason)| LineError::InvalidValue(reason.clone()));
+        let unknown = LineError::UnknownDirective(unknown_directive_outcome(&name, args.len(), self.target));
         let (problem, span) = match (rejection, special) {
             (Some(rejection), _) => (Some(rejection), line.span()),
             (None, _) if !known => (Some(unknown), line.span()),
-            (None, Some(SpecialSyntax::User)) => self.user(line),
-            (None, Some(SpecialSyntax::RenameCommand)) => (self.rename(line), line.span()),
+            (None, Some(SpecialSyntax::User)) => self.validate_user(line),
+            (None, Some(SpecialSyntax::RenameCommand)) => (self.validate_rename(line), line.span()),
             (None, _) => (None, line.span()),
         };
         self.push(index, span, Some(directive), Some(validation), problem);
     }
 
     /// A `user` line. Its rules are validated for the newest version.
-    fn user(&self, line: &ConfDirective) -> (Option<LineError>, ByteRange) {
+    fn validate_user(&self, line: &ConfDirective) -> (Option<LineError>, ByteRange) {
         let user = match read_conf_user(line) {
             Ok(user) => user,
-            Err(error) => return (Some(LineError::User(error.kind)), error.span),
+            Err(error) => return (Some(LineError::UserSyntax(error.kind)), error.span),
         };
         if let Some(error) = user.rules.errors.first() {
-            return (Some(LineError::User(error.kind)), error.span);
+            return (Some(LineError::UserSyntax(error.kind)), error.span);
         }
         let newest = self.target.versions.last;
-        let all_channels_by_default = acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
-        match users::validate_rules(&user.rules.rules, self.target, newest, all_channels_by_default).into_iter().next() {
-            Some(invalid) => (Some(LineError::Rule(invalid.problem)), invalid.span),
+        let all_channels_by_default =
+            acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
+        match users::validate_rules(&user.rules.rules, self.target, newest, all_channels_by_default)
+            .into_iter()
+            .next()
+        {
+            Some(invalid) => (Some(LineError::InvalidAclRule(invalid.problem)), invalid.span),
             None => (None, line.span()),
         }
     }
 
     /// `rename-command`: the command must exist and its new name must be free; an empty name removes it.
-    fn rename(&mut self, line: &ConfDirective) -> Option<LineError> {
+    fn validate_rename(&mut self, line: &ConfDirective) -> Option<LineError> {
         let [from, to] = line.args.as_slice() else { return None };
         if self.mode == ServerMode::Sentinel {
             // A Sentinel has its own commands, which are not in the catalog.
             return None;
         }
-        self.renames.rename(&from.lossy(), &to.lossy(), self.target).err().map(LineError::Rename)
+        self.renames
+            .rename(&from.to_string_lossy(), &to.to_string_lossy(), self.target)
+            .err()
+            .map(LineError::Rename)
     }
 
     /// Validates Sentinel's own lines in its reading order: first some about the sentinel itself, then `monitor`, then
     /// all others. Versions before 6.2 use the order of the file, so `monitor` must come first there. Returns the
     /// first rejected line.
-    fn sentinel_lines(&mut self) -> Option<usize> {
-        let queue = std::mem::take(&mut self.queue);
+    fn validate_sentinel_lines(&mut self) -> Option<usize> {
+        let queue = std::mem::take(&mut self.deferred_sentinel_lines);
         let resolved = queue.iter().any(|(_, line)| {
             matches!(line.args.as_slice(), [name, yes] if lowercase(name) == "resolve-hostnames" && lowercase(yes) == "yes")
         });
-        let names = if resolved { HostNames::Resolved } else { HostNames::AddressesOnly };
+        let names = if resolved { HostnamePolicy::Resolved } else { HostnamePolicy::AddressesOnly };
         let target = self.target;
         let rank = |line: &ConfDirective| {
             let name = line.args.first().map(lowercase).unwrap_or_default();
@@ -256,7 +273,7 @@ impl<'d> Validator<'d> {
         let mut primaries = BTreeSet::new();
         let mut first = None;
         for (index, line) in ordered {
-            let (validation, problem) = sentinel_line(line, names, self.target, &mut primaries);
+            let (validation, problem) = validate_sentinel_line(line, names, self.target, &mut primaries);
             let verdict = &mut self.lines[*index];
             verdict.validation = validation;
             if problem.is_some() {
@@ -281,9 +298,9 @@ const PRE_MONITOR_DIRECTIVES: [&str; 9] = [
     "announce-hostnames",
 ];
 
-fn sentinel_line(
+fn validate_sentinel_line(
     line: &ConfDirective,
-    names: HostNames,
+    names: HostnamePolicy,
     target: &Target,
     primaries: &mut BTreeSet<Vec<u8>>,
 ) -> (Option<Validation>, Option<LineError>) {
@@ -297,7 +314,7 @@ fn sentinel_line(
     };
     let rest: Vec<&[u8]> = rest.iter().map(|arg| arg.value.as_slice()).collect();
     let validation = validate_sentinel(directive, &rest, names, target);
-    let rejection = validation.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
+    let rejection = validation.rejection().map(|(_, reason)| LineError::InvalidValue(reason.clone()));
     let problem = rejection.or_else(|| validate_primary_name(directive, primary?, target, primaries));
     (Some(validation), problem)
 }
@@ -316,7 +333,7 @@ fn validate_primary_name(
 }
 
 fn lowercase(arg: &Arg) -> String {
-    arg.lossy().to_ascii_lowercase()
+    arg.to_string_lossy().to_ascii_lowercase()
 }
 
 /// A directive and the arguments of each of its lines.
@@ -327,14 +344,14 @@ fn settings(doc: &ConfDoc, target: &Target) -> FileSettings {
     let mut lines: BTreeMap<&'static str, DirectiveLines<'_>> = BTreeMap::new();
     let mut settings = FileSettings::default();
     for (_, line) in doc.directives() {
-        let Some(directive) = catalog::directive(target, &line.key()) else { continue };
-        settings.has_user_lines |= line.is("user");
+        let Some(directive) = catalog::directive(target, &line.lowercase_name()) else { continue };
+        settings.has_user_lines |= line.has_name("user");
         let Some(facts) = directive.within(target.versions).last() else { continue };
         let args = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         lines.entry(facts.name).or_insert_with(|| (directive, Vec::new())).1.push(args);
     }
     for (name, (directive, lines)) in lines {
-        let folded = fold_lines(directive, &lines, target);
+        let folded = combine_lines(directive, &lines, target);
         let single = folded.value().filter(|value| !matches!(value, Value::Args(_)));
         if let Some(value) = single {
             settings.values.insert(name, value.clone());
@@ -378,19 +395,22 @@ mod tests {
         assert_eq!(server("port \"1\n"), Some((1, LineError::Syntax(SyntaxErrorKind::UnclosedQuote))));
         assert!(matches!(
             server("port 1 2\n"),
-            Some((1, LineError::Rejected(ValueError::WrongArity { .. })))
+            Some((1, LineError::InvalidValue(ValueError::WrongArity { .. })))
         ));
         assert!(matches!(
             server("sentinel myid x\n"),
-            Some((1, LineError::Rejected(ValueError::SentinelOnly)))
+            Some((1, LineError::InvalidValue(ValueError::SentinelOnly)))
         ));
     }
 
     #[test]
     fn users_and_renamed_commands_are_validated() {
         assert_eq!(server("user app on >p ~* +get\n"), None);
-        assert_eq!(server("user app on nope\n"), Some((1, LineError::User(SyntaxErrorKind::AclUnknownRule))));
-        assert!(matches!(server("user app +nope\n"), Some((1, LineError::Rule(_)))));
+        assert_eq!(
+            server("user app on nope\n"),
+            Some((1, LineError::UserSyntax(SyntaxErrorKind::AclUnknownRule)))
+        );
+        assert!(matches!(server("user app +nope\n"), Some((1, LineError::InvalidAclRule(_)))));
         assert_eq!(server("rename-command CONFIG \"\"\nrename-command KEYS config\n"), None);
         assert_eq!(
             server("rename-command NOPE x\n"),

@@ -14,16 +14,16 @@ pub struct Example {
 
 impl Rule {
     /// A spec that has exactly this finding.
-    pub fn failing(&self) -> Example {
-        Example::read(self.block("toml"))
+    pub fn failing_example(&self) -> Example {
+        Example::read(self.last_code_block("toml"))
     }
 
     /// The same spec after the fix.
-    pub fn passing(&self) -> Example {
-        Example::read(&apply_diff(self.block("toml"), self.block("diff")))
+    pub fn passing_example(&self) -> Example {
+        Example::read(&apply_diff(self.last_code_block("toml"), self.last_code_block("diff")))
     }
 
-    fn block(&self, language: &str) -> &'static str {
+    fn last_code_block(&self, language: &str) -> &'static str {
         let start = format!("\n```{language}\n");
         let block = self.page.rsplit_once(&start).and_then(|(_, rest)| rest.split_once("```\n"));
         block.map(|(block, _)| block).unwrap_or_default()

@@ -6,7 +6,7 @@ use std::fmt;
 use super::nodes::{matching_nodes, sentinel_set};
 use crate::diagnostic::{Span, Suggestion};
 use crate::model::{
-    Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology, Watch,
+    Deployment, EffectiveConfig, HostId, Model, Monitor, Node, NodeGroup, SentinelSet, Topology,
 };
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
@@ -31,7 +31,7 @@ impl FailureDomain<'_> {
     }
 
     /// For messages: "the failure of the host `cache-a`".
-    pub(super) fn failure(&self) -> String {
+    pub(super) fn describe_failure(&self) -> String {
         format!("the failure of {self}")
     }
 }
@@ -43,7 +43,7 @@ pub(super) fn failure_domains<'m>(
     survives: Survives,
 ) -> Vec<FailureDomain<'m>> {
     let set = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => sentinel_set(model, &watch.set.value),
+        Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set.value),
         _ => None,
     };
     let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
@@ -52,7 +52,7 @@ pub(super) fn failure_domains<'m>(
     for id in hosts {
         let host = model.host(id);
         let zone = host.zone().filter(|_| survives == Survives::Zone);
-        let key = zone.map_or((true, model.machine(id)), |zone| (false, zone));
+        let key = zone.map_or((true, model.machine_address(id)), |zone| (false, zone));
         let name = zone.unwrap_or(&host.name.value);
         let new = || FailureDomain { is_zone: zone.is_some(), name, hosts: BTreeSet::new() };
         let domain = domains.entry(key).or_insert_with(new);
@@ -82,13 +82,13 @@ pub(super) fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usi
 
 /// Indexes a deployment's replication groups (a primary and its replicas) by host, to find those that a failure
 /// affects.
-pub(super) struct GroupsByHost<'m> {
+pub(super) struct ReplicationGroupsByHost<'m> {
     deployment: &'m Deployment,
     groups: Vec<(usize, Vec<usize>)>,
     by_host: BTreeMap<HostId, Vec<usize>>,
 }
 
-impl<'m> GroupsByHost<'m> {
+impl<'m> ReplicationGroupsByHost<'m> {
     pub(super) fn new(deployment: &'m Deployment) -> Self {
         let groups = replication_groups(deployment);
         let mut by_host: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
@@ -99,7 +99,7 @@ impl<'m> GroupsByHost<'m> {
                 }
             }
         }
-        GroupsByHost { deployment, groups, by_host }
+        ReplicationGroupsByHost { deployment, groups, by_host }
     }
 
     /// The groups with a node in a domain, each with its index.
@@ -125,7 +125,9 @@ impl<'m> GroupsByHost<'m> {
 pub(super) fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
     let servers = NodeGroup::from_deployment(deployment);
     match &deployment.topology {
-        Topology::Cluster { .. } => !servers.config_for(node).is("cluster-replica-no-failover", true),
+        Topology::Cluster { .. } => {
+            !servers.config_for(node).bool_equals("cluster-replica-no-failover", true)
+        }
         _ => servers.config_for(node).configured_integer("replica-priority") != Some(0),
     }
 }
@@ -160,7 +162,7 @@ pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)>
 }
 
 /// How many replicas a node needs to accept writes; `None` if it needs none.
-pub(super) fn replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
+pub(super) fn min_replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
     let required = server.configured_integer("min-replicas-to-write").filter(|number| *number > 0)?;
     // `min-replicas-max-lag 0` also disables the requirement (`refreshGoodSlavesCount` in replication.c).
     (server.configured_integer("min-replicas-max-lag") != Some(0)).then_some(required)
@@ -168,7 +170,7 @@ pub(super) fn replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
 
 /// Whether any node of a deployment needs replicas to accept writes.
 pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
-    let requires_replicas = |server: &EffectiveConfig<'_>| replicas_to_write(server).is_some();
+    let requires_replicas = |server: &EffectiveConfig<'_>| min_replicas_to_write(server).is_some();
     !matching_nodes(NodeGroup::from_deployment(deployment), requires_replicas).is_empty()
 }
 
@@ -185,7 +187,7 @@ pub(super) enum FaultTolerance {
 
 pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
     match deployment.spec.survives.map(|survives| survives.value) {
-        None if deployment.invalid.contains("survives") => FaultTolerance::Nothing,
+        None if deployment.invalid_settings.contains("survives") => FaultTolerance::Nothing,
         None => FaultTolerance::Undeclared,
         Some(Survives::Nothing) => FaultTolerance::Nothing,
         Some(Survives::Host | Survives::Zone) => FaultTolerance::HostOrZone,
@@ -203,11 +205,11 @@ pub(super) fn sentinel_count(set: &SentinelSet) -> usize {
 /// Each Sentinel deployment with its monitor settings and its sentinel set. Skips those with unresolved sentinels.
 pub(super) fn monitored_deployments(
     model: &Model,
-) -> impl Iterator<Item = (&Deployment, &Watch, &SentinelSet)> {
+) -> impl Iterator<Item = (&Deployment, &Monitor, &SentinelSet)> {
     model.deployments.iter().filter_map(|deployment| {
-        let Topology::Sentinel { watch, .. } = &deployment.topology else { return None };
-        let set = sentinel_set(model, &watch.set.value)?;
-        Some((deployment, watch, set))
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+        let set = sentinel_set(model, &monitor.sentinel_set.value)?;
+        Some((deployment, monitor, set))
     })
 }
 
@@ -218,9 +220,13 @@ pub(super) fn sentinel_hosts_span(set: &SentinelSet) -> Span {
 
 /// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
 /// as `30s` are already reported.
-pub(super) fn sentinel_number(deployment: &Deployment, monitor: &Watch, name: &str) -> Option<(i64, Span)> {
+pub(super) fn numeric_sentinel_setting(
+    deployment: &Deployment,
+    monitor: &Monitor,
+    name: &str,
+) -> Option<(i64, Span)> {
     let setting = monitor.settings.get(name)?;
-    let number = setting.text()?.parse().ok()?;
+    let number = setting.first_arg()?.parse().ok()?;
     let span = setting.origin.span()?;
     let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
     let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
@@ -232,6 +238,6 @@ pub(super) fn sentinel_number(deployment: &Deployment, monitor: &Watch, name: &s
 }
 
 /// Suggests a Sentinel setting for a monitored primary.
-pub(super) fn sentinel_suggestion(monitor: &Watch, name: &str, value: i128) -> Suggestion {
+pub(super) fn sentinel_suggestion(monitor: &Monitor, name: &str, value: i128) -> Suggestion {
     Suggestion::SetSentinel { primary: monitor.master_name.clone(), name: name.to_owned(), value }
 }

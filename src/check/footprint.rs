@@ -61,7 +61,7 @@ pub(super) enum MemoryUse {
     /// Writes while the append-only file is rewritten (up to 6.2).
     RewriteBuffer,
     /// The old data that a replica keeps while it loads new data (`repl-diskless-load = "swapdb"`).
-    OldData,
+    SwapdbOldDataset,
     /// Data that a replica receives on the second channel while it loads.
     SyncBuffer,
     /// A whole sentinel.
@@ -85,7 +85,7 @@ impl MemoryUse {
             MemoryUse::AssumedCopyOnWrite => "copied in a save, 25%",
             MemoryUse::ReplicaBuffers => "buffers of replicas",
             MemoryUse::RewriteBuffer => "AOF rewrite buffer",
-            MemoryUse::OldData => "old data in a sync",
+            MemoryUse::SwapdbOldDataset => "old data in a sync",
             MemoryUse::SyncBuffer => "writes during a sync",
             MemoryUse::Sentinel => "sentinels",
         }
@@ -115,12 +115,12 @@ impl FootprintItem<'_> {
 #[derive(Debug)]
 pub(super) struct Footprint<'m> {
     /// The declared memory in bytes.
-    pub(super) memory: Spanned<u64>,
+    pub(super) host_memory: Spanned<u64>,
     /// The host that declares it.
     pub(super) host: HostId,
     pub(super) items: Vec<FootprintItem<'m>>,
     /// Deployments whose servers have no limit on this machine.
-    pub(super) unlimited: BTreeSet<&'m str>,
+    pub(super) unlimited_deployments: BTreeSet<&'m str>,
 }
 
 impl<'m> Footprint<'m> {
@@ -182,7 +182,7 @@ pub(super) fn footprints(model: &Model) -> Vec<Footprint<'_>> {
     if machines.is_empty() {
         return Vec::new();
     }
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         add_deployment(model, deployment, &mut machines);
     }
     for set in &model.sentinels {
@@ -204,10 +204,17 @@ fn empty_footprints(model: &Model) -> FootprintsByAddress<'_> {
     for (index, host) in model.hosts.iter().enumerate() {
         let Some(memory) = host.spec.memory else { continue };
         let (id, memory) = (HostId(index), memory.map(|size| size.0));
-        let new = Footprint { memory, host: id, items: Vec::new(), unlimited: BTreeSet::new() };
-        let known = machines.get(model.machine(id)).is_some_and(|known| known.memory.value >= memory.value);
+        let new = Footprint {
+            host_memory: memory,
+            host: id,
+            items: Vec::new(),
+            unlimited_deployments: BTreeSet::new(),
+        };
+        let known = machines
+            .get(model.machine_address(id))
+            .is_some_and(|known| known.host_memory.value >= memory.value);
         if !known && memory.value > 0 {
-            machines.insert(model.machine(id), new);
+            machines.insert(model.machine_address(id), new);
         }
     }
     machines
@@ -215,22 +222,22 @@ fn empty_footprints(model: &Model) -> FootprintsByAddress<'_> {
 
 fn add_sentinels<'m>(model: &'m Model, set: &'m SentinelSet, machines: &mut FootprintsByAddress<'m>) {
     for node in &set.nodes {
-        if let Some(footprint) = machines.get_mut(model.machine(node.host)) {
+        if let Some(footprint) = machines.get_mut(model.machine_address(node.host)) {
             footprint.add(&set.name.value, MemoryUse::Sentinel, SENTINEL_BYTES, None);
         }
     }
 }
 
 fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut FootprintsByAddress<'m>) {
-    if ["memory-limit", "config", "profiles"].iter().any(|name| deployment.invalid.contains(*name)) {
+    if ["memory-limit", "config", "profiles"].iter().any(|name| deployment.invalid_settings.contains(*name)) {
         return;
     }
     let owner = deployment.name.value.as_str();
     for node in &deployment.nodes {
-        let Some(footprint) = machines.get_mut(model.machine(node.host)) else { continue };
+        let Some(footprint) = machines.get_mut(model.machine_address(node.host)) else { continue };
         let Some((megabytes, span)) = memory_limit(deployment, node) else { continue };
         if megabytes == 0 {
-            footprint.unlimited.insert(owner);
+            footprint.unlimited_deployments.insert(owner);
             continue;
         }
         footprint.add(owner, MemoryUse::MemoryLimit, megabytes.saturating_mul(1 << 20), span);
@@ -241,7 +248,7 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
 fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span>)> {
     if let Some(setting) = node.overrides.get("memory-limit") {
-        return Some((setting.text()?.parse().ok()?, setting.origin.span()));
+        return Some((setting.first_arg()?.parse().ok()?, setting.origin.span()));
     }
     let default_limit = option("memory-limit")?.at(deployment.target.versions.last)?.default?;
     Some((default_limit.parse().ok()?, None))
@@ -257,7 +264,7 @@ struct Estimator<'m> {
 }
 
 fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
-    let has_declared_memory = |node: &Node| machines.contains_key(model.machine(node.host));
+    let has_declared_memory = |node: &Node| machines.contains_key(model.machine_address(node.host));
     if !deployment.nodes.iter().any(has_declared_memory) {
         return;
     }
@@ -265,7 +272,7 @@ fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &m
         model,
         deployment,
         servers: NodeGroup::from_deployment(deployment),
-        write_rate: deployment.write_rate().map(|rate| rate.value),
+        write_rate: deployment.write_rate_per_primary().map(|rate| rate.value),
     };
     for shard in &shards(deployment) {
         estimator.add_shard(shard, machines);
@@ -290,7 +297,7 @@ impl<'m> Estimator<'m> {
         &self.deployment.name.value
     }
 
-    fn shares_buffers(&self) -> bool {
+    fn has_shared_replication_buffer(&self) -> bool {
         self.deployment.target.versions.first >= SHARED_BUFFERS_SINCE
     }
 
@@ -298,11 +305,11 @@ impl<'m> Estimator<'m> {
     fn add_shard(&self, shard: &[&'m Node], machines: &mut FootprintsByAddress<'m>) {
         let mut machines_with_primary: BTreeSet<&str> = BTreeSet::new();
         for node in shard {
-            let address = self.model.machine(node.host);
+            let address = self.model.machine_address(node.host);
             let Some(footprint) = machines.get_mut(address) else { continue };
             let Some((dataset_bytes, span)) = self.dataset_limit(shard, node) else { continue };
             if dataset_bytes == 0 {
-                footprint.unlimited.insert(self.owner());
+                footprint.unlimited_deployments.insert(self.owner());
                 continue;
             }
             self.add_server(footprint, node, dataset_bytes, span, shard.len() > 1);
@@ -320,7 +327,8 @@ impl<'m> Estimator<'m> {
     /// and stores whatever its primary sends.
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let limit = |node: &'m Node| {
-            let span = self.servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span());
+            let span =
+                self.servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span());
             Some((self.servers.config_for(node).bytes("maxmemory")?, span))
         };
         let configured = limit(node)?;
@@ -349,8 +357,8 @@ impl<'m> Estimator<'m> {
         let uses_swapdb =
             is_replicated && self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
         if uses_swapdb {
-            footprint.add(owner, MemoryUse::OldData, dataset_bytes, None);
-        } else if self.saves(node) {
+            footprint.add(owner, MemoryUse::SwapdbOldDataset, dataset_bytes, None);
+        } else if self.forks_to_persist(node) {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
         if is_replicated && self.uses_dual_channel_sync(node) {
@@ -362,29 +370,35 @@ impl<'m> Estimator<'m> {
             footprint.add(
                 owner,
                 MemoryUse::SyncBuffer,
-                configured.or_else(|| self.hard_limit(node)).unwrap_or(0),
+                configured.or_else(|| self.replica_output_hard_limit(node)).unwrap_or(0),
                 None,
             );
         }
         let aof_enabled = self.servers.config_for(node).boolean("appendonly") == Some(true);
-        if let Some(rate) = self.write_rate.filter(|_| aof_enabled && !self.shares_buffers()) {
+        if let Some(rate) = self.write_rate.filter(|_| aof_enabled && !self.has_shared_replication_buffer()) {
             footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, dataset_bytes), None);
         }
     }
 
     /// Adds the memory of a primary with replicas.
-    fn add_primary(&self, footprint: &mut Footprint<'m>, node: &'m Node, dataset_bytes: u64, replicas: usize) {
+    fn add_primary(
+        &self,
+        footprint: &mut Footprint<'m>,
+        node: &'m Node,
+        dataset_bytes: u64,
+        replicas: usize,
+    ) {
         let uses_swapdb = self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
-        if !self.saves(node) && !uses_swapdb {
+        if !self.forks_to_persist(node) && !uses_swapdb {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
         let (Some(hard), Some(backlog)) =
-            (self.hard_limit(node), self.servers.config_for(node).bytes("repl-backlog-size"))
+            (self.replica_output_hard_limit(node), self.servers.config_for(node).bytes("repl-backlog-size"))
         else {
             return;
         };
         // Without a limit, the amount is unknown.
-        let buffers = match (hard, self.shares_buffers()) {
+        let buffers = match (hard, self.has_shared_replication_buffer()) {
             (0, _) => 0,
             (hard, true) => hard.saturating_sub(backlog),
             (hard, false) => hard.saturating_mul(u64::try_from(replicas).unwrap_or(u64::MAX)),
@@ -394,16 +408,17 @@ impl<'m> Estimator<'m> {
 
     fn add_copy_on_write(&self, footprint: &mut Footprint<'m>, dataset_bytes: u64) {
         let (kind, bytes) = match self.write_rate {
-            Some(rate) => {
-                (MemoryUse::CopyOnWrite, copy_on_write_bytes(written_during_save(rate, dataset_bytes), dataset_bytes))
-            }
+            Some(rate) => (
+                MemoryUse::CopyOnWrite,
+                copy_on_write_bytes(written_during_save(rate, dataset_bytes), dataset_bytes),
+            ),
             None => (MemoryUse::AssumedCopyOnWrite, dataset_bytes / COPY_ON_WRITE_DIVISOR),
         };
         footprint.add(self.owner(), kind, bytes, None);
     }
 
     /// Whether the server forks on its own, to save or to rewrite its append-only file.
-    fn saves(&self, node: &'m Node) -> bool {
+    fn forks_to_persist(&self, node: &'m Node) -> bool {
         let points = matches!(self.servers.config_for(node).value("save"), Some(Value::Save(points)) if !points.is_empty());
         points || self.servers.config_for(node).boolean("appendonly") == Some(true)
     }
@@ -413,7 +428,7 @@ impl<'m> Estimator<'m> {
         uses_dual_channel_sync(&self.servers, node)
     }
 
-    fn hard_limit(&self, node: &'m Node) -> Option<u64> {
+    fn replica_output_hard_limit(&self, node: &'m Node) -> Option<u64> {
         Some(self.servers.config_for(node).output_limits()?.replica?.hard)
     }
 }
@@ -434,7 +449,8 @@ pub(super) fn written_during_save(rate: u64, dataset_bytes: u64) -> u64 {
 /// copied once.
 fn copy_on_write_bytes(written: u64, dataset_bytes: u64) -> u64 {
     let dirtied = u128::from(written) * u128::from(COPY_ON_WRITE_AMPLIFICATION);
-    let bytes = (dirtied * u128::from(dataset_bytes)).checked_div(dirtied + u128::from(dataset_bytes)).unwrap_or(0);
+    let bytes =
+        (dirtied * u128::from(dataset_bytes)).checked_div(dirtied + u128::from(dataset_bytes)).unwrap_or(0);
     u64::try_from(bytes).unwrap_or(u64::MAX)
 }
 
@@ -478,7 +494,8 @@ mod tests {
             (MemoryUse::Allocator, 50),
             (MemoryUse::AssumedCopyOnWrite, 250),
         ];
-        let with_replica_buffers = |buffers: u64| [&base[..], &[(MemoryUse::ReplicaBuffers, buffers)]].concat();
+        let with_replica_buffers =
+            |buffers: u64| [&base[..], &[(MemoryUse::ReplicaBuffers, buffers)]].concat();
         assert_eq!(node("6.2", NO_PERSISTENCE), with_replica_buffers(512));
         assert_eq!(node("7.0", NO_PERSISTENCE), with_replica_buffers(255));
         let large = "config = { maxmemory = \"1000mb\", save = [], repl-backlog-size = \"512mb\" }\n";
@@ -513,7 +530,7 @@ mod tests {
     fn replicas_may_keep_old_data_or_buffer_new_writes() {
         let uses_swapdb = "config = { maxmemory = \"1000mb\", repl-diskless-load = \"swapdb\" }\n";
         let items = node("7.2", uses_swapdb);
-        assert!(items.contains(&(MemoryUse::OldData, 1000)));
+        assert!(items.contains(&(MemoryUse::SwapdbOldDataset, 1000)));
         assert!(
             items.iter().all(|(kind, _)| *kind != MemoryUse::AssumedCopyOnWrite),
             "it does not save while it loads"

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::rules::expired_lint;
 use super::rules::invalid_lint::lint_tables;
-use super::rules::unused_lint_level::unused;
+use super::rules::unused_lint_level::check_unused_allows;
 use crate::diagnostic::Enabled;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Span};
 use crate::model::Model;
-use crate::spec::{Date, Lint, LintLevel, Named};
+use crate::spec::{Date, Lint, LintLevel, NameMap};
 
 /// Sets the level of every lint. A deployment's level overrides the spec's, a rule's level overrides its group's, and
 /// expired levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes
@@ -27,7 +27,7 @@ pub(crate) fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnost
     if diagnostics.iter().any(|diagnostic| !diagnostic.rule.is_lint()) {
         return;
     }
-    let mut unused = unused(model, today, &silenced);
+    let mut unused = check_unused_allows(model, today, &silenced);
     unused.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut BTreeSet::new()));
     diagnostics.append(unused);
 }
@@ -74,7 +74,7 @@ fn configured_level(
         return None;
     }
 
-    let entry = |lints: &Named<Lint>, name: &str| {
+    let entry = |lints: &NameMap<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
         let level = lint.level.filter(|_| !lint.is_expired(today))?;
         let level = match level.value {
@@ -86,7 +86,8 @@ fn configured_level(
         };
         Some((level, key.span))
     };
-    let level_in = |lints: &Named<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
+    let level_in =
+        |lints: &NameMap<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
     let owner_table = lint_tables(model).find(|(other, _)| owner.is_some() && *other == owner);
     owner_table.and_then(|(_, lints)| level_in(lints)).or_else(|| level_in(&model.lints))
 }

@@ -1,6 +1,6 @@
 //! Helpers for rules about memcached: the effective options of its servers.
 
-use super::access::{Reach, address_reach};
+use super::access::{Reachability, address_reachability};
 use crate::diagnostic::Span;
 use crate::model::{HostId, Memcached, Model, Node, Setting};
 use crate::servers::catalog::memcached::{OptionFacts, option};
@@ -16,8 +16,9 @@ pub(super) struct MemcachedServer<'m> {
 impl<'m> MemcachedServer<'m> {
     /// Every server whose options are all valid and read as written. Rules would only guess about the others.
     pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
-        let is_valid =
-            |deployment: &&Memcached| deployment.invalid.is_empty() && deployment.misread.is_empty();
+        let is_valid = |deployment: &&Memcached| {
+            deployment.invalid_settings.is_empty() && deployment.misread_options.is_empty()
+        };
         let deployments = model.memcached.iter().filter(is_valid);
         deployments.flat_map(|deployment| {
             deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
@@ -26,12 +27,12 @@ impl<'m> MemcachedServer<'m> {
 
     /// The servers on a machine.
     pub(super) fn on_machine(model: &'m Model, host: HostId) -> impl Iterator<Item = Self> {
-        let address = model.machine(host);
-        MemcachedServer::all(model).filter(move |server| model.machine(server.node.host) == address)
+        let address = model.machine_address(host);
+        MemcachedServer::all(model).filter(move |server| model.machine_address(server.node.host) == address)
     }
 
     /// The name of its deployment.
-    pub(super) fn name(&self) -> &'m str {
+    pub(super) fn deployment_name(&self) -> &'m str {
         &self.deployment.name.value
     }
 
@@ -43,13 +44,13 @@ impl<'m> MemcachedServer<'m> {
     /// A numeric option on the command line, with its span.
     pub(super) fn explicit_number(&self, name: &str) -> Option<(i64, Span)> {
         let option = self.option(name)?;
-        Some((option.text()?.parse().ok()?, self.span(option)))
+        Some((option.first_arg()?.parse().ok()?, self.span(option)))
     }
 
     /// An effective number: explicit, or the default of the oldest possible version.
-    pub(super) fn number(&self, name: &str) -> Option<i64> {
+    pub(super) fn effective_number(&self, name: &str) -> Option<i64> {
         match self.option(name) {
-            Some(option) => option.text()?.parse().ok(),
+            Some(option) => option.first_arg()?.parse().ok(),
             None => self.facts(name)?.default?.parse().ok(),
         }
     }
@@ -65,23 +66,23 @@ impl<'m> MemcachedServer<'m> {
     }
 
     /// How widely it is reachable, based on its `listen` addresses; `None` if it only listens on a Unix socket.
-    pub(super) fn reach(&self, model: &Model) -> Option<Reach> {
+    pub(super) fn reachability(&self, model: &Model) -> Option<Reachability> {
         if self.option("unix-socket").is_some() {
             return None;
         }
         let host_address = model.host(self.node.host).address.value.as_str();
         let reach = |address| {
             if is_wildcard(address) {
-                address_reach(host_address).max(Reach::Network)
+                address_reachability(host_address).max(Reachability::Network)
             } else {
-                address_reach(address)
+                address_reachability(address)
             }
         };
         self.addresses().map(reach).max()
     }
 
     /// The `listen` option, if it has a wildcard address.
-    pub(super) fn listens_everywhere(&self) -> Option<&'m Setting> {
+    pub(super) fn wildcard_listen_option(&self) -> Option<&'m Setting> {
         let listen = self.option("listen")?;
         (self.option("unix-socket").is_none() && self.addresses().any(is_wildcard)).then_some(listen)
     }
@@ -97,7 +98,7 @@ impl<'m> MemcachedServer<'m> {
     /// Whether other hosts can reach an address without TLS.
     fn is_reachable_without_tls(&self) -> bool {
         let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(NO_TLS_PREFIX));
-        plain.any(|address| address_reach(strip_port(address)) > Reach::Host)
+        plain.any(|address| address_reachability(strip_port(address)) > Reachability::Host)
     }
 
     /// The addresses that it listens on, without ports and brackets.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::diagnostic::{Span, Spanned, quoted_list};
 use crate::model::{Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology};
-use crate::servers::text::sysctl::dotted;
+use crate::servers::text::sysctl::to_dotted_name;
 use crate::servers::value::{StartupError, file_rules, tls_startup_error};
 use crate::spec::Purpose;
 
@@ -105,22 +105,22 @@ impl<'m> ServersByMachine<'m> {
     }
 
     /// Includes the nodes of other hosts with the same address.
-    pub(super) fn on(&self, host: HostId) -> &[EffectiveConfig<'m>] {
+    pub(super) fn on_host(&self, host: HostId) -> &[EffectiveConfig<'m>] {
         let nodes = self.nodes.get_or_init(|| {
             let mut machines: BTreeMap<&str, Vec<EffectiveConfig<'_>>> = BTreeMap::new();
             for server in NodeGroup::all(self.model).flat_map(EffectiveConfig::for_group) {
-                machines.entry(self.model.machine(server.node.host)).or_default().push(server);
+                machines.entry(self.model.machine_address(server.node.host)).or_default().push(server);
             }
             machines
         });
-        nodes.get(self.model.machine(host)).map_or(&[], Vec::as_slice)
+        nodes.get(self.model.machine_address(host)).map_or(&[], Vec::as_slice)
     }
 }
 
 /// The value of a sysctl that a host declares.
 pub(super) fn kernel_setting<'m>(model: &'m Model, host: HostId, name: &str) -> Option<&'m Spanned<String>> {
     let sysctl = model.host(host).spec.sysctl.as_ref()?;
-    sysctl.value.0.iter().rev().find(|(key, _)| dotted(&key.value) == name).map(|(_, value)| value)
+    sysctl.value.0.iter().rev().find(|(key, _)| to_dotted_name(&key.value) == name).map(|(_, value)| value)
 }
 
 /// The names of the deployments or sentinel sets that the nodes belong to, sorted and without duplicates.
@@ -135,7 +135,7 @@ pub(super) fn deployment_names<'r, 'm: 'r>(
 
 /// The machine whose file system a host uses: the same one for all loopback addresses.
 pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
-    if model.host(host).is_loopback() { "localhost" } else { model.machine(host) }
+    if model.host(host).is_loopback() { "localhost" } else { model.machine_address(host) }
 }
 
 /// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.

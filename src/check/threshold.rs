@@ -12,7 +12,7 @@ pub(super) struct Threshold {
     pub(super) title: fn(&str, &str) -> String,
     /// The help text that is printed before the suggested value.
     pub(super) help: &'static str,
-    pub(super) suggested: Literal,
+    pub(super) suggested_value: Literal,
     pub(super) note: Option<&'static str>,
 }
 
@@ -50,7 +50,7 @@ impl Threshold {
                 let name = servers.lookup_directive(self.setting).map_or(self.setting, |(_, name)| name);
                 let mut diagnostic =
                     Diagnostic::new(self.rule, span, (self.title)(&describe_nodes(&nodes), &value))
-                        .suggest_at(first.value_span(name), self.help, name, self.suggested.clone());
+                        .suggest_at(first.value_span(name), self.help, name, self.suggested_value.clone());
                 diagnostic.notes.extend(self.note.map(str::to_owned));
                 diagnostics.push(diagnostic.owned_by(servers.owner()));
             }
@@ -61,7 +61,7 @@ impl Threshold {
         match self.fails_if {
             Condition::Above(max) => server.number(self.setting).is_some_and(|value| value > max),
             Condition::Equals(value) => server.number(self.setting) == Some(value),
-            Condition::Off => server.is(self.setting, false),
+            Condition::Off => server.bool_equals(self.setting, false),
         }
     }
 }

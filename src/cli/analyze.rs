@@ -67,7 +67,7 @@ pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
         return output.usage_error("to analyze a server without a spec, write `--url` before its URL");
     }
     match args.spec.as_ref().map(|path| compile_checked(path, &args.file_access, output)).transpose() {
-        Ok(spec) => run_on(args, spec.as_ref(), output),
+        Ok(spec) => run_with_spec(args, spec.as_ref(), output),
         Err(exit) => exit,
     }
 }
@@ -81,7 +81,7 @@ pub(super) fn selected_endpoints<'m>(
     Ok(endpoints(model, &nodes, &access::access(args, model, &nodes, &secrets)?))
 }
 
-pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mut Output) -> Exit {
+pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mut Output) -> Exit {
     if args.time < Duration::from_millis(100) {
         return output.usage_error("`--for` must be at least 100ms");
     }
@@ -112,23 +112,27 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
             sources: spec.map_or(&no_sources, |(_, sources)| sources),
             deployments: &deployments,
         };
-        let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: !args.watch };
+        let options = HumanOptions {
+            color: output.stdout_uses_color(),
+            width: output.terminal_width(),
+            verbose: !args.watch,
+        };
         let text = emit(&report, args.format, options);
         if args.watch {
-            output.clear();
+            output.clear_screen();
         }
         match args.format {
             // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
             LiveFormat::Github => output.print_verbatim(text),
             _ => output.print(text),
         }
-        if !args.watch || output.is_closed() {
+        if !args.watch || output.is_stdout_closed() {
             let exits = report.nodes().map(|analysis| match analysis.worst_problem() {
-                _ if !analysis.node.is_checked() => Exit::Unchecked,
+                _ if !analysis.node.is_fully_checked() => Exit::Unchecked,
                 Some(_) => Exit::Findings,
                 None => Exit::Clean,
             });
-            return exits.fold(Exit::Clean, Exit::and);
+            return exits.fold(Exit::Clean, Exit::most_severe);
         }
     }
 }

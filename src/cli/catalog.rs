@@ -103,23 +103,23 @@ fn list(
             supported_versions(&Engine::ALL)
         ));
     }
-    let text = pages::listing(scope, output.width());
+    let text = pages::settings_table(scope, output.terminal_width());
     output.print(text);
     Exit::Clean
 }
 
 fn look_up(name: &str, scopes: &[VersionScope], output: &mut Output) -> Exit {
-    let width = output.width();
+    let width = output.terminal_width();
     let exact: Vec<(VersionScope, CatalogItem)> = scopes
         .iter()
-        .flat_map(|scope| lookup::exact(scope.engine, name).into_iter().map(|entry| (*scope, entry)))
+        .flat_map(|scope| lookup::find_by_name(scope.engine, name).into_iter().map(|entry| (*scope, entry)))
         .collect();
     let in_scope: Vec<&(VersionScope, CatalogItem)> =
         exact.iter().filter(|(scope, entry)| entry.exists_in(scope.versions)).collect();
     if !in_scope.is_empty() {
         let texts: Vec<String> = in_scope.iter().map(|(scope, entry)| page(entry, *scope, width)).collect();
         output.print(texts.join("\n"));
-        if let Some(related) = related(name, scopes) {
+        if let Some(related) = see_also_names(name, scopes) {
             output.print(format!("\nsee also: {related}\n"));
         }
         return Exit::Clean;
@@ -136,7 +136,7 @@ fn look_up(name: &str, scopes: &[VersionScope], output: &mut Output) -> Exit {
     }
     let found = matches(name, scopes);
     if !found.is_empty() {
-        output.print(pages::matches(&found, width));
+        output.print(pages::search_results_table(&found, width));
         return Exit::Clean;
     }
     let engines: Vec<Engine> = scopes.iter().map(|scope| scope.engine).collect();
@@ -164,7 +164,7 @@ fn page(entry: &CatalogItem, scope: VersionScope, width: Option<usize>) -> Strin
 fn matches(part: &str, scopes: &[VersionScope]) -> Vec<SearchMatch> {
     let mut found: Vec<SearchMatch> = Vec::new();
     for scope in scopes {
-        for entry in lookup::containing(scope.engine, part) {
+        for entry in lookup::find_by_substring(scope.engine, part) {
             if !entry.exists_in(scope.versions) {
                 continue;
             }
@@ -184,7 +184,7 @@ fn matches(part: &str, scopes: &[VersionScope]) -> Vec<SearchMatch> {
 }
 
 /// A comma-separated list of the names that start with `name` and a hyphen, such as `maxmemory-policy` for `maxmemory`.
-fn related(name: &str, scopes: &[VersionScope]) -> Option<String> {
+fn see_also_names(name: &str, scopes: &[VersionScope]) -> Option<String> {
     let prefix = format!("{}-", name.to_ascii_lowercase());
     let mut names: Vec<String> = matches(&prefix, scopes)
         .into_iter()

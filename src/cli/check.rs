@@ -70,7 +70,7 @@ pub(super) enum CheckFormat {
 
 pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     if args.list_rules {
-        let text = crate::report::rules::rule_table().render(output.width());
+        let text = crate::report::rules::rule_table().render(output.terminal_width());
         output.print(text);
         return Exit::Clean;
     }
@@ -84,7 +84,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             Ok(input) => input,
             Err(error) => return output.usage_error(&error),
         };
-        output.warnings(&input.unread_files);
+        output.print_warnings(&input.unread_files);
         results.extend(input.check(args.release, today()));
     }
     for command in &args.argv {
@@ -104,12 +104,12 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         FixOutcome { compiled, ..FixOutcome::default() }
     };
     let deny = args.deny.is_some();
-    let secrets: Vec<Vec<Span>> = outcome.compiled.iter().map(Compiled::secrets).collect();
+    let secrets: Vec<Vec<Span>> = outcome.compiled.iter().map(Compiled::secret_spans).collect();
     let reports: Vec<CheckReport<'_>> = outcome.compiled.iter().zip(&secrets).map(spec_report).collect();
     let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
     let render_ci = |format| {
         let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
-        ci::render(format, "check", None, suites, |_, level| fails(level, deny))
+        ci::render(format, "check", None, suites, |_, level| is_failing_level(level, deny))
     };
     match args.format {
         CheckFormat::Human => {
@@ -118,7 +118,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             }
             for (layer, specs) in &layers {
                 let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
-                output.print(report::human::layer_line(&layer.to_string_lossy(), &specs));
+                output.print(report::human::checked_as_layer_line(&layer.to_string_lossy(), &specs));
             }
             if reports.len() > 1 {
                 output.print(report::human::total_line(&reports));
@@ -133,7 +133,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }
-    outcome.compiled.iter().map(|compiled| exit_code(compiled, deny)).fold(Exit::Clean, Exit::and)
+    outcome.compiled.iter().map(|compiled| exit_code(compiled, deny)).fold(Exit::Clean, Exit::most_severe)
 }
 
 /// Applies fixes, writes the changed files, and then prints what was fixed.
@@ -146,7 +146,7 @@ fn fix_and_save(
     let outcome = apply_fixes(specs, compiled, reader, today());
     save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
-        let options = PrintOptions { color: false, redact: &fixed.secrets };
+        let options = PrintOptions { color: false, redact: &fixed.secret_spans };
         output.eprint(report::human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
     }
     Ok(outcome)
@@ -157,18 +157,18 @@ fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> CheckR
 }
 
 fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
-    CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources, redact: &fixed.secrets }
+    CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources, redact: &fixed.secret_spans }
 }
 
 fn print_human(name: &str, compiled: &Compiled, report: &CheckReport<'_>, output: &mut Output) {
-    let options = PrintOptions { color: output.color_out(), redact: report.redact };
+    let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
     if let Some(version) = &compiled.version_note {
         let redaction = Redaction::new(report.sources, report.redact);
-        output.print(format!("{name}: {}\n\n", redaction.message(version)));
+        output.print(format!("{name}: {}\n\n", redaction.redact_message(version)));
     }
     output.print(report::human::render(report.diagnostics, report.sources, &options));
     if compiled.diagnostics.is_empty() {
-        output.print(clean_line(name, compiled));
+        output.print(no_findings_message(name, compiled));
     }
 }
 
@@ -179,15 +179,16 @@ fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.has_skipped_files {
         return Exit::Unchecked;
     }
-    let failed = compiled.diagnostics.iter().any(|diagnostic| fails(diagnostic.level, deny_warnings));
+    let failed =
+        compiled.diagnostics.iter().any(|diagnostic| is_failing_level(diagnostic.level, deny_warnings));
     if failed { Exit::Findings } else { Exit::Clean }
 }
 
-fn fails(level: Level, deny_warnings: bool) -> bool {
+fn is_failing_level(level: Level, deny_warnings: bool) -> bool {
     level == Level::Error || (deny_warnings && level == Level::Warning)
 }
 
-fn clean_line(name: &str, compiled: &Compiled) -> String {
+fn no_findings_message(name: &str, compiled: &Compiled) -> String {
     if compiled.has_skipped_files {
         return "only partly checked: a file was skipped\n".to_owned();
     }
@@ -199,5 +200,5 @@ fn clean_line(name: &str, compiled: &Compiled) -> String {
     let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()
         + model.sentinels.iter().map(|sentinel_set| sentinel_set.nodes.len()).sum::<usize>()
         + model.memcached.iter().map(|deployment| deployment.nodes.len()).sum::<usize>();
-    report::human::clean_line(name, deployments, nodes)
+    report::human::no_findings_line(name, deployments, nodes)
 }

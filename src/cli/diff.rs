@@ -68,7 +68,7 @@ pub(super) fn print_diff(
     output: &mut Output,
 ) -> Exit {
     let report = DiffReport { diff, model: &new.model, sources: &new.sources };
-    let text = report::diff::emit(&report, args.format, output.color_out());
+    let text = report::diff::emit(&report, args.format, output.stdout_uses_color());
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
@@ -81,10 +81,10 @@ pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
     match error {
         CompareError::Usage(message) => output.usage_error(&message),
         CompareError::Render(compiled, errors) => {
-            super::render::print_errors(&errors, &compiled, output).and(Exit::Unchecked)
+            super::render::print_errors(&errors, &compiled, output).most_severe(Exit::Unchecked)
         }
         CompareError::InvalidSpec(compiled) => {
-            output.diagnostics(&compiled);
+            output.print_diagnostics(&compiled);
             if compiled.unreadable { Exit::Usage } else { Exit::Unchecked }
         }
     }

@@ -70,7 +70,7 @@ pub(super) struct DriftArgs {
 
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
     match compile_checked(&args.spec, &args.file_access, output) {
-        Ok(spec) => run_on(args, &spec, output),
+        Ok(spec) => run_with_spec(args, &spec, output),
         Err(exit) => exit,
     }
 }
@@ -85,10 +85,10 @@ pub(super) fn compile_checked(
     output: &mut Output,
 ) -> Result<CheckedSpec, Exit> {
     let mut compiled = file_access.compile_spec(path);
-    if let Some(model) = compiled.take_checked() {
+    if let Some(model) = compiled.take_checked_model() {
         return Ok((model, compiled.sources));
     }
-    output.diagnostics(&compiled);
+    output.print_diagnostics(&compiled);
     if compiled.unreadable {
         return Err(Exit::Usage);
     }
@@ -96,7 +96,7 @@ pub(super) fn compile_checked(
     Err(Exit::Findings)
 }
 
-pub(super) fn run_on(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
+pub(super) fn run_with_spec(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
     match compare(args, model, sources, output) {
         Ok(exit) | Err(Abort::Reported(exit)) => exit,
         Err(Abort::Usage(message)) => output.usage_error(&message),
@@ -119,7 +119,7 @@ fn compare(
     let baseline = baseline::read(args, output)?;
     let queried_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let drift_options = DriftOptions {
-        copies_dir: args.files.as_deref(),
+        host_files_dir: args.files.as_deref(),
         baseline: baseline.as_ref().map(|(_, baseline)| baseline),
         today: today(),
     };
@@ -131,7 +131,7 @@ fn compare(
         model,
         sources,
         nodes: &drift.nodes,
-        routes: &drift.routes,
+        connections: &drift.connection_details,
         version_warnings: &drift.version_warnings,
         baseline: baseline.as_ref().map(|(name, baseline)| AppliedBaseline {
             name,
@@ -141,12 +141,16 @@ fn compare(
         deny_expected,
         queried_at,
     };
-    let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: args.verbose };
+    let options = HumanOptions {
+        color: output.stdout_uses_color(),
+        width: output.terminal_width(),
+        verbose: args.verbose,
+    };
     let totals = DriftTotals::new(&drift.nodes, deny_expected);
     if let Some(path) = &args.write_baseline {
-        output.print(report::drift::unchecked(&report, options));
+        output.print(report::drift::render_unchecked(&report, options));
         baseline::write(path, drift_options.baseline, &report, output)?;
-        return Ok(if totals.unknown() > 0 { Exit::Unchecked } else { Exit::Clean });
+        return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     let text = report::drift::emit(&report, args.format, options);
     match args.format {
@@ -155,11 +159,11 @@ fn compare(
         _ => output.print(text),
     }
     output.eprint(report::drift::warnings(&report));
-    Ok(exit(&totals))
+    Ok(exit_code_for_totals(&totals))
 }
 
-fn exit(totals: &DriftTotals) -> Exit {
-    match (totals.unknown(), totals.drift) {
+fn exit_code_for_totals(totals: &DriftTotals) -> Exit {
+    match (totals.unchecked_or_unreadable(), totals.differences) {
         (1.., _) => Exit::Unchecked,
         (0, 1..) => Exit::Findings,
         (0, 0) => Exit::Clean,

@@ -16,7 +16,7 @@ pub(super) enum Exit {
 impl Exit {
     /// Combines two results into the one that takes precedence.
     #[must_use]
-    pub(super) fn and(self, other: Exit) -> Exit {
+    pub(super) fn most_severe(self, other: Exit) -> Exit {
         self.max(other)
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
         for (name, page) in errors::PAGES {
             table.row([name, "errors", "", summary(page)]);
         }
-        let text = table.render(output.width());
+        let text = table.render(output.terminal_width());
         output.print(text);
         return Exit::Clean;
     };

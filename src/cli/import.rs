@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use super::args::{FileAccessArgs, TlsArgs};
-use super::drift::access::{password, tls};
+use super::drift::access::{password_from_env, read_tls_settings};
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
-use crate::files::{check_new, write_atomic, write_secrets};
+use crate::files::{check_can_create, write_atomic, write_secrets};
 use crate::import::ServerFiles;
 use crate::live::{Address, Credentials, TlsClient};
 use crate::pipeline::clock::today;
@@ -74,10 +74,10 @@ pub(super) fn run(args: &ImportArgs, output: &mut Output) -> Exit {
 
 fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     for path in args.out.iter().chain(&args.secrets) {
-        check_new(path)?;
+        check_can_create(path)?;
     }
     let (mut servers, unread_files) = read_servers(&args.files, args.file_access.policy())?;
-    output.warnings(&unread_files);
+    output.print_warnings(&unread_files);
     let exit = if args.live.is_empty() { Exit::Clean } else { read_live(args, &mut servers, output)? };
     if servers.is_empty() {
         return Err("no server could be read".to_owned());
@@ -89,7 +89,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         for line in &imported.lines {
             table.row([line.location.as_str(), line.name.as_str(), &line.outcome.to_string()]);
         }
-        output.eprint(table.render(output.width()));
+        output.eprint(table.render(output.terminal_width()));
     }
     for server in &servers {
         for (span, reason) in &server.unreadable_includes {
@@ -100,7 +100,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
             ));
         }
     }
-    output.warnings(&imported.notes);
+    output.print_warnings(&imported.notes);
     let mut missing_variables = imported.secrets.names();
     if let Some(path) = &args.secrets {
         let variables: Vec<_> = imported.secrets.variables().collect();
@@ -114,7 +114,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
             Vec::from_iter(missing_variables).join(", ")
         ));
     }
-    let Some(path) = &args.out else { return Ok(exit.and(output.print_file(&imported.text))) };
+    let Some(path) = &args.out else { return Ok(exit.most_severe(output.print_file(&imported.text))) };
     write_atomic(path, imported.text.as_bytes(), 0o644)?;
     output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
     Ok(exit)
@@ -124,8 +124,8 @@ fn read_live(args: &ImportArgs, servers: &mut Vec<ServerFiles>, output: &mut Out
     let live = LiveImport {
         addresses: &args.live,
         follow_peers: args.follow,
-        login: password().map(|password| Credentials { user: args.user.clone(), password }),
-        tls: if args.with_tls { Some(TlsClient::new(&tls(&args.tls)?)?) } else { None },
+        login: password_from_env().map(|password| Credentials { user: args.user.clone(), password }),
+        tls: if args.with_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
         without_napi_ids: args.without_napi_ids,
     };
     let summary = live.read_into(servers);
@@ -133,8 +133,8 @@ fn read_live(args: &ImportArgs, servers: &mut Vec<ServerFiles>, output: &mut Out
         output.eprint(format!("could not read {address}: {reason}\n"));
     }
     output.eprint(format!("read {}\n", pluralize(summary.servers_read, "running server")));
-    if !summary.skipped.is_empty() {
-        let skipped: Vec<String> = summary.skipped.iter().map(ToString::to_string).collect();
+    if !summary.skipped_peers.is_empty() {
+        let skipped: Vec<String> = summary.skipped_peers.iter().map(ToString::to_string).collect();
         let help = if args.follow { "add them with --live" } else { "add --follow to include them" };
         output.eprint(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_new, write_atomic};
+use crate::files::{check_can_create, write_atomic};
 
 impl TopologyArg {
     fn starter_spec(self) -> &'static str {
@@ -44,7 +44,7 @@ pub(super) fn run(args: &InitArgs, output: &mut Output) -> Exit {
         output.print_verbatim(text);
         return Exit::Clean;
     };
-    match check_new(path).and_then(|()| write_atomic(path, text.as_bytes(), 0o644)) {
+    match check_can_create(path).and_then(|()| write_atomic(path, text.as_bytes(), 0o644)) {
         Ok(()) => {
             output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
             Exit::Clean

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use super::drift::access::password;
+use super::drift::access::password_from_env;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
-use crate::files::{check_overwrite, write_atomic};
+use crate::files::{check_can_overwrite, write_atomic};
 use crate::learn::{FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server};
 use crate::live::redis::Credentials;
 use crate::live::{Address, Protocol};
@@ -40,7 +40,7 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
             return output.usage_error("arguments are only for binaries, not for running servers");
         }
         Ok(address) => {
-            let login = password().map(|password| Credentials { user: args.user.clone(), password });
+            let login = password_from_env().map(|password| Credentials { user: args.user.clone(), password });
             learn_from_server(&address, login.as_ref())
         }
         Err(_) => {
@@ -59,8 +59,8 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
         None => output.print_verbatim(&text),
         Some(path) => {
             let is_generated = |old: &[u8]| old.starts_with(FACTS_FILE_HEADER.as_bytes());
-            let written =
-                check_overwrite(path, is_generated).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
+            let written = check_can_overwrite(path, is_generated)
+                .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
             if let Err(error) = written {
                 return output.usage_error(&error);
             }

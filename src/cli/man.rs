@@ -9,7 +9,7 @@ use clap_mangen::Man;
 use super::args::Cli;
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_overwrite, write_atomic};
+use crate::files::{check_can_overwrite, write_atomic};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ManArgs {
@@ -47,7 +47,7 @@ fn write_all(dir: &Path, output: &mut Output) -> Result<(), String> {
     }
     // Check all of them before writing the first.
     for (path, page) in &pages {
-        check_overwrite(path, |old| old.starts_with(stable_prefix(page)))?;
+        check_can_overwrite(path, |old| old.starts_with(stable_prefix(page)))?;
     }
     for (path, page) in &pages {
         write_atomic(path, page, 0o644)?;

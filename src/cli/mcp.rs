@@ -48,7 +48,7 @@ pub(super) fn run(args: &McpArgs, output: &mut Output) -> Exit {
 
 fn serve(args: &McpArgs, live: Option<CheckedSpec>) -> Result<(), Box<dyn Error>> {
     let mut access = args.access.clone();
-    for path in access.paths() {
+    for path in access.file_paths_mut() {
         *path = std::path::absolute(&path)?;
     }
     if let Some(dir) = args.dir.as_deref().or(args.live.as_deref().and_then(Path::parent)) {
@@ -57,7 +57,7 @@ fn serve(args: &McpArgs, live: Option<CheckedSpec>) -> Result<(), Box<dyn Error>
     }
     let mut tools: BTreeMap<String, Tool> = toml::from_str(include_str!("../../schemas/mcp.toml"))?;
     tools.retain(|_, tool| !tool.live || live.is_some());
-    let server = McpServer(Arc::new(Tools { by_name: tools, live, access }));
+    let server = McpServer(Arc::new(Tools { by_name: tools, live_spec: live, connection_args: access }));
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         server.serve(rmcp::transport::stdio()).await?.waiting().await?;
         Ok(())
@@ -111,7 +111,7 @@ impl Tool {
 
     /// Converts a tool call into a CLI command. Values are passed as `--NAME=VALUE` or after `--`, so that they cannot
     /// inject options.
-    fn command(&self, name: &str, values: &JsonObject) -> Result<CliCommand, String> {
+    fn to_cli_command(&self, name: &str, values: &JsonObject) -> Result<CliCommand, String> {
         let mut options = vec!["cachewright".to_owned(), name.to_owned()];
         options.extend(
             self.arguments
@@ -137,8 +137,8 @@ impl Tool {
 
 struct Tools {
     by_name: BTreeMap<String, Tool>,
-    live: Option<CheckedSpec>,
-    access: ConnectionArgs,
+    live_spec: Option<CheckedSpec>,
+    connection_args: ConnectionArgs,
 }
 
 impl Tools {
@@ -148,14 +148,14 @@ impl Tools {
             .get(name)
             .ok_or_else(|| ErrorData::invalid_params(format!("there is no tool `{name}`"), None))?;
         let mut output = Output::capturing();
-        let exit = match (tool.command(name, values), &self.live) {
+        let exit = match (tool.to_cli_command(name, values), &self.live_spec) {
             (Ok(CliCommand::Drift(mut args)), Some(spec)) => {
-                args.access = self.access.clone();
-                drift::run_on(&args, spec, &mut output)
+                args.access = self.connection_args.clone();
+                drift::run_with_spec(&args, spec, &mut output)
             }
             (Ok(CliCommand::Analyze(mut args)), spec) => {
-                args.access = self.access.clone();
-                analyze::run_on(&args, spec.as_ref(), &mut output)
+                args.access = self.connection_args.clone();
+                analyze::run_with_spec(&args, spec.as_ref(), &mut output)
             }
             (Ok(command), _) => dispatch(command, &mut output),
             (Err(error), _) => output.usage_error(&error),

@@ -34,24 +34,24 @@ impl Output {
     }
 
     /// Clears the terminal, if standard output is one.
-    pub(super) fn clear(&mut self) {
+    pub(super) fn clear_screen(&mut self) {
         if io::stdout().is_terminal() {
             self.write(b"\x1b[H\x1b[2J");
         }
     }
 
     /// Whether standard output can no longer be written to.
-    pub(super) fn is_closed(&self) -> bool {
+    pub(super) fn is_stdout_closed(&self) -> bool {
         self.stdout_error.is_some()
     }
 
     /// Whether to use colours on standard output.
-    pub(super) fn color_out(&self) -> bool {
+    pub(super) fn stdout_uses_color(&self) -> bool {
         self.use_color(io::stdout().is_terminal())
     }
 
     /// Whether to use colours on standard error.
-    pub(super) fn color_err(&self) -> bool {
+    pub(super) fn stderr_uses_color(&self) -> bool {
         self.use_color(io::stderr().is_terminal())
     }
 
@@ -66,7 +66,7 @@ impl Output {
 
     /// The width of the terminal, if standard output is one.
     #[allow(clippy::unused_self, reason = "keeps all access to the terminal in this type")]
-    pub(super) fn width(&self) -> Option<usize> {
+    pub(super) fn terminal_width(&self) -> Option<usize> {
         if !io::stdout().is_terminal() {
             return None;
         }
@@ -75,7 +75,7 @@ impl Output {
 
     /// Prints sanitized text to standard output.
     pub(super) fn print(&mut self, text: impl AsRef<str>) {
-        let text = sanitize_output(text.as_ref(), self.color_out());
+        let text = sanitize_output(text.as_ref(), self.stdout_uses_color());
         self.write(text.as_bytes());
     }
 
@@ -115,7 +115,7 @@ impl Output {
 
     /// Prints sanitized text to standard error.
     pub(super) fn eprint(&mut self, text: impl AsRef<str>) {
-        let text = sanitize_output(text.as_ref(), self.color_err());
+        let text = sanitize_output(text.as_ref(), self.stderr_uses_color());
         if self.captured.is_some() {
             return self.write(text.as_bytes());
         }
@@ -124,12 +124,12 @@ impl Output {
     }
 
     /// Prints the diagnostics of a spec to standard error.
-    pub(super) fn diagnostics(&mut self, compiled: &Compiled) {
-        let options = PrintOptions { color: self.color_err(), redact: &compiled.secrets() };
+    pub(super) fn print_diagnostics(&mut self, compiled: &Compiled) {
+        let options = PrintOptions { color: self.stderr_uses_color(), redact: &compiled.secret_spans() };
         self.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 
-    pub(super) fn warnings(&mut self, messages: &[String]) {
+    pub(super) fn print_warnings(&mut self, messages: &[String]) {
         for message in messages {
             self.eprint(format!("warning: {message}\n"));
         }
@@ -148,7 +148,7 @@ impl Output {
             None | Some(io::ErrorKind::BrokenPipe) => exit,
             Some(kind) => {
                 self.eprint(format!("error: cannot write to standard output: {kind}\n"));
-                exit.and(Exit::Usage)
+                exit.most_severe(Exit::Usage)
             }
         };
         ExitCode::from(exit as u8)

@@ -6,7 +6,7 @@ use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
-use crate::files::{check_overwrite, write_atomic};
+use crate::files::{check_can_overwrite, write_atomic};
 use crate::model::Model;
 use crate::pipeline::clock::today;
 use crate::pipeline::input::Input;
@@ -33,11 +33,11 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     let input = Input::spec(&args.spec, args.file_access.policy());
     let compiled =
         if args.write.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
-    output.diagnostics(&compiled);
+    output.print_diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
     }
-    let Some(checked) = compiled.checked().filter(|_| !compiled.diagnostics.has_errors()) else {
+    let Some(checked) = compiled.checked_model().filter(|_| !compiled.diagnostics.has_errors()) else {
         if args.write.is_some() {
             output.eprint(NOT_WRITTEN);
         }
@@ -49,7 +49,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     match &args.write {
         Some(path) => write_pins(&checked, path, output),
         None => {
-            let text = table(&checked).render(output.width());
+            let text = table(&checked).render(output.terminal_width());
             output.print(text);
             Exit::Clean
         }
@@ -58,7 +58,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
 
 fn write_pins(model: &Model, path: &Path, output: &mut Output) -> Exit {
     let text = pins_layer(model);
-    let written = check_overwrite(path, |old| old.starts_with(PINS_HEADER.as_bytes()))
+    let written = check_can_overwrite(path, |old| old.starts_with(PINS_HEADER.as_bytes()))
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     if let Err(error) = written {
         return output.usage_error(&error);

@@ -62,14 +62,14 @@ impl From<LayoutArg> for Layout {
 
 pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     let mut compiled = args.file_access.compile_spec(&args.spec);
-    output.diagnostics(&compiled);
+    output.print_diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
     }
     if compiled.diagnostics.has_errors() {
         return Exit::Findings;
     }
-    let Some(model) = compiled.take_checked() else { return Exit::Findings };
+    let Some(model) = compiled.take_checked_model() else { return Exit::Findings };
     let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
         Ok(secrets) => secrets,
         Err(error) => return output.usage_error(&error),
@@ -107,16 +107,16 @@ fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> 
         Err(error) => return output.usage_error(&error.to_string()),
     };
     let changes = file_changes(&comparison, model);
-    output.print(report::render::pending_changes(dir, &comparison, &changes, output.color_out()));
+    output.print(report::render::pending_changes(dir, &comparison, &changes, output.stdout_uses_color()));
     output.eprint(report::render::hazard_warnings(dir, &comparison));
-    if changes.is_empty() && !comparison.new_manifest { Exit::Clean } else { Exit::Findings }
+    if changes.is_empty() && !comparison.manifest_changed { Exit::Clean } else { Exit::Findings }
 }
 
 /// Prints errors in custom templates as diagnostics, and other errors with the path of their file.
 pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
     let diagnostics = template_diagnostics(errors);
-    let secrets = compiled.secrets_with(&diagnostics);
-    let options = PrintOptions { color: output.color_err(), redact: &secrets };
+    let secrets = compiled.secret_spans_with(&diagnostics);
+    let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
     output.eprint(report::human::render(&diagnostics, &compiled.sources, &options));
     for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
         output.eprint(format!("error: {error}\n"));

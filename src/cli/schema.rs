@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_overwrite, write_atomic};
+use crate::files::{check_can_overwrite, write_atomic};
 use crate::report::reference;
 use crate::servers::catalog::Catalog;
 
@@ -24,7 +24,11 @@ pub(super) struct SchemaArgs {
 }
 
 pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
-    let learned = match args.spec.as_deref().map(|spec| learned(spec, &args.file_access, output)).transpose()
+    let learned = match args
+        .spec
+        .as_deref()
+        .map(|spec| learned_catalogs(spec, &args.file_access, output))
+        .transpose()
     {
         Ok(learned) => learned.unwrap_or_default(),
         Err(exit) => return exit,
@@ -33,8 +37,8 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     let Some(path) = &args.out else {
         return output.print_file(text);
     };
-    let written =
-        check_overwrite(path, reference::is_schema).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
+    let written = check_can_overwrite(path, reference::is_schema)
+        .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     match written {
         Ok(()) => {
             output
@@ -46,10 +50,14 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
 }
 
 /// The catalogs that a spec extends with `facts` files.
-fn learned(spec: &Path, file_access: &FileAccessArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
+fn learned_catalogs(
+    spec: &Path,
+    file_access: &FileAccessArgs,
+    output: &mut Output,
+) -> Result<Vec<Catalog>, Exit> {
     let compiled = file_access.compile_spec(spec);
     let Some(model) = compiled.model.as_ref().filter(|_| !compiled.diagnostics.has_errors()) else {
-        output.diagnostics(&compiled);
+        output.print_diagnostics(&compiled);
         return Err(if compiled.unreadable { Exit::Usage } else { Exit::Findings });
     };
     let servers = model.deployments.iter().map(|deployment| &deployment.target);

@@ -48,7 +48,7 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
 
 fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError> {
     let mut input = read_input(args).map_err(CompareError::Usage)?;
-    output.warnings(&input.unread_files);
+    output.print_warnings(&input.unread_files);
     let request = UpgradeRequest { from: args.release, to: args.to, deployments: &args.deployments };
     let mut preview = request.preview(&mut input, today())?;
     let diagnostics = std::mem::take(&mut preview.diagnostics);

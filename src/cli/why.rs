@@ -31,23 +31,23 @@ pub(super) struct WhyArgs {
 
 pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
     let compiled = args.file_access.compile_spec(&args.spec);
-    let secrets = compiled.secrets();
+    let secrets = compiled.secret_spans();
     let redaction = Redaction::new(&compiled.sources, &secrets);
     let exit = match compiled.model.as_ref().map(|model| explain(args, &compiled, model, &redaction)) {
         Some(Ok(text)) => {
             output.print(text);
             Exit::Clean
         }
-        Some(Err(message)) => output.usage_error(&redaction.message(&message)),
+        Some(Err(message)) => output.usage_error(&redaction.redact_message(&message)),
         None => Exit::Usage,
     };
     if !compiled.diagnostics.has_errors() {
         return exit;
     }
     // The requested setting may be one of those with an error.
-    let options = PrintOptions { color: output.color_err(), redact: &secrets };
+    let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
     output.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
-    if compiled.unreadable { Exit::Usage } else { exit.and(Exit::Findings) }
+    if compiled.unreadable { Exit::Usage } else { exit.most_severe(Exit::Findings) }
 }
 
 fn explain(

@@ -14,12 +14,12 @@ pub(crate) use fix::{Applicability, Edit, Fix};
 pub use help::{Help, Suggestion};
 pub(crate) use help::{Literal, Syntax};
 pub(crate) use owner::Owner;
-pub(crate) use redact::{MASK, Redaction, clamp};
+pub(crate) use redact::{MASK, Redaction, clamp_span};
 pub(crate) use rule::declare_rule;
 pub use rule::{Enabled, Needs, Rule, RuleGroup};
 pub(crate) use source::Source;
 pub use source::{SourceId, Sources, Span, Spanned};
-pub(crate) use wording::{closest_match, io_message, pluralize, quoted_list};
+pub(crate) use wording::{closest_match, io_error_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]

@@ -26,7 +26,7 @@ impl Redaction {
         let mut redaction = Redaction::default();
         for span in secret_spans {
             let source = sources.get(span.source);
-            let range = clamp(source, *span);
+            let range = clamp_span(source, *span);
             if range == (0..source.text.len()) {
                 redaction.ranges.entry(span.source).or_default().push(range);
                 continue;
@@ -57,7 +57,7 @@ impl Redaction {
     }
 
     /// A message with all secrets hidden.
-    pub(crate) fn message<'a>(&self, text: &'a str) -> Cow<'a, str> {
+    pub(crate) fn redact_message<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
         for secret in &self.secrets {
             if text.contains(secret.as_str()) {
@@ -68,9 +68,9 @@ impl Redaction {
     }
 
     /// The text of a span, with all secrets hidden.
-    pub(crate) fn slice(&self, sources: &Sources, span: Span) -> String {
+    pub(crate) fn redact_span(&self, sources: &Sources, span: Span) -> String {
         let source = sources.get(span.source);
-        let range = clamp(source, span);
+        let range = clamp_span(source, span);
         let mut out = String::new();
         let mut from = range.start;
         for secret in self.ranges(span.source) {
@@ -88,7 +88,7 @@ impl Redaction {
     /// Stores every form in which a message could quote a secret: as written, unescaped, and each line separately.
     fn add_secret(&mut self, literal: &str) {
         let inner = &literal[without_quotes(literal, 0..literal.len())];
-        let decoded = decoded(literal);
+        let decoded = decode_string_literal(literal);
         for text in [Some(inner), decoded.as_deref()].into_iter().flatten() {
             let secrets = text.lines().map(str::trim).chain([text]);
             self.secrets.extend(secrets.filter(|secret| secret.len() >= MIN_SECRET_BYTES).map(str::to_owned));
@@ -97,14 +97,14 @@ impl Redaction {
 }
 
 /// A span as a range, limited to its text and moved to character boundaries.
-pub(crate) fn clamp(source: &Source, span: Span) -> Range<usize> {
+pub(crate) fn clamp_span(source: &Source, span: Span) -> Range<usize> {
     let start = source.text.floor_char_boundary(span.start as usize);
     let end = source.text.ceil_char_boundary(span.end as usize).max(start);
     start..end
 }
 
 /// The value of a string literal in TOML or JSON.
-fn decoded(literal: &str) -> Option<String> {
+fn decode_string_literal(literal: &str) -> Option<String> {
     let json = || serde_json::from_str(literal).ok();
     let toml = || {
         let mut table: toml::Table = toml::from_str(&format!("v = {literal}")).ok()?;
@@ -158,23 +158,23 @@ mod tests {
     fn secrets_are_hidden_and_quotes_kept() {
         let (sources, id, redaction) = redaction("p = \"hunter2\" # x", &["\"hunter2\""]);
         assert_eq!(redaction.ranges(id).first(), Some(&(5..12)));
-        assert_eq!(redaction.slice(&sources, Sources::span(id, 0..99)), "p = \"•••\" # x");
-        assert_eq!(redaction.slice(&sources, Sources::span(id, 7..9)), "•••");
+        assert_eq!(redaction.redact_span(&sources, Sources::span(id, 0..99)), "p = \"•••\" # x");
+        assert_eq!(redaction.redact_span(&sources, Sources::span(id, 7..9)), "•••");
     }
 
     #[test]
     fn messages_hide_a_secret_as_written_and_decoded() {
         let (_, _, redaction) = redaction(r#"p = "hun\"ter\u0032""#, &[r#""hun\"ter\u0032""#]);
-        assert_eq!(redaction.message(r#"`hun"ter2` is short"#), "`•••` is short");
-        assert_eq!(redaction.message(r"hun\u0022 and hun\"), r"hun\u0022 and hun\");
-        assert_eq!(redaction.message(r#"<hun\"ter\u0032>"#), "<•••>");
+        assert_eq!(redaction.redact_message(r#"`hun"ter2` is short"#), "`•••` is short");
+        assert_eq!(redaction.redact_message(r"hun\u0022 and hun\"), r"hun\u0022 and hun\");
+        assert_eq!(redaction.redact_message(r#"<hun\"ter\u0032>"#), "<•••>");
     }
 
     #[test]
     fn every_line_of_a_secret_is_hidden() {
         let (_, _, redaction) =
             redaction("p = '''\n  line-one\nline-two'''", &["'''\n  line-one\nline-two'''"]);
-        assert_eq!(redaction.message("line-one, line-two, line-six"), "•••, •••, line-six");
+        assert_eq!(redaction.redact_message("line-one, line-two, line-six"), "•••, •••, line-six");
     }
 
     #[test]

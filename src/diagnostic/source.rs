@@ -25,7 +25,7 @@ impl Span {
 
     /// The empty span at its beginning.
     #[must_use]
-    pub(crate) fn start_only(self) -> Span {
+    pub(crate) fn shrink_to_start(self) -> Span {
         Span { end: self.start, ..self }
     }
 }

@@ -1,7 +1,7 @@
 //! Helpers for the text of messages: plurals, lists and "did you mean".
 
 /// A lower bound for the edit distance of two words. It is cheap, and rules out most candidates.
-fn min_edits(a: &str, b: &str) -> usize {
+fn edit_distance_lower_bound(a: &str, b: &str) -> usize {
     let characters = |word: &str| word.chars().fold(0u128, |set, c| set | 1 << (u32::from(c) & 127));
     let (a, b) = (characters(a), characters(b));
     (a & !b).count_ones().max((b & !a).count_ones()) as usize
@@ -18,7 +18,7 @@ pub(crate) fn closest_match<'w>(word: &str, known: impl Iterator<Item = &'w str>
     // Skip words that are much longer or shorter: users can write words of any length.
     known
         .filter(|candidate| lower.len().abs_diff(candidate.len()) <= max_distance(candidate))
-        .filter(|candidate| min_edits(&lower, candidate) <= max_distance(candidate))
+        .filter(|candidate| edit_distance_lower_bound(&lower, candidate) <= max_distance(candidate))
         .map(|candidate| (strsim::damerau_levenshtein(&lower, candidate), candidate))
         .filter(|(distance, candidate)| *distance <= max_distance(candidate))
         .min()
@@ -41,6 +41,6 @@ pub(crate) fn pluralize(count: usize, noun: &str) -> String {
 }
 
 /// The message of an I/O error, without Rust's `(os error 2)`.
-pub(crate) fn io_message(error: &std::io::Error) -> String {
+pub(crate) fn io_error_message(error: &std::io::Error) -> String {
     error.to_string().split(" (os error").next().unwrap_or_default().to_owned()
 }

@@ -17,7 +17,7 @@ pub(crate) fn string_literal(text: &str) -> String {
 pub(crate) fn json(serialized: &str) -> String {
     let mut escaped = String::with_capacity(serialized.len());
     for (index, c) in serialized.char_indices() {
-        let is_control = c != '\n' && terminal::replacement(c).is_some();
+        let is_control = c != '\n' && terminal::control_symbol(c).is_some();
         if is_control || terminal::starts_with_inline_command(&serialized[index..]) {
             let _ = write!(escaped, "\\u{:04x}", u32::from(c));
         } else {
@@ -29,11 +29,11 @@ pub(crate) fn json(serialized: &str) -> String {
 
 /// Text for a `#` comment. It stays on one line, and Python cannot mistake it for an encoding declaration (PEP 263),
 /// which could turn escapes back into line breaks.
-pub(crate) fn one_line(text: &str) -> String {
+pub(crate) fn comment_text(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
-            _ if terminal::replacement(c).is_some() => line.extend(c.escape_debug()),
+            _ if terminal::control_symbol(c).is_some() => line.extend(c.escape_debug()),
             ':' | '=' if line.ends_with("coding") => line.extend([' ', c]),
             _ => line.push(c),
         }
@@ -81,8 +81,8 @@ mod tests {
 
     #[test]
     fn comments_have_no_line_break_or_encoding_declaration() {
-        assert_eq!(one_line("a\r\nb\u{2028}"), r"a\r\nb\u{2028}");
-        assert_eq!(one_line("coding:utf_7 fileencoding=utf_7"), "coding :utf_7 fileencoding =utf_7");
+        assert_eq!(comment_text("a\r\nb\u{2028}"), r"a\r\nb\u{2028}");
+        assert_eq!(comment_text("coding:utf_7 fileencoding=utf_7"), "coding :utf_7 fileencoding =utf_7");
     }
 
     #[test]

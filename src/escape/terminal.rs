@@ -5,12 +5,12 @@ use std::borrow::Cow;
 /// Replaces control characters, and those that change the writing direction, with symbols. Keeps line breaks; a tab
 /// becomes four spaces, as in excerpts of the source.
 pub(crate) fn escape_controls(text: &str) -> Cow<'_, str> {
-    if text.chars().all(|c| c == '\n' || replacement(c).is_none()) {
+    if text.chars().all(|c| c == '\n' || control_symbol(c).is_none()) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {
-        match replacement(c) {
+        match control_symbol(c) {
             _ if c == '\n' => out.push('\n'),
             _ if c == '\t' => out.push_str("    "),
             Some(symbol) => out.push(symbol),
@@ -31,7 +31,7 @@ pub(crate) fn escape_controls_inline(text: &str) -> Cow<'_, str> {
 /// Makes a complete output safe: control characters become symbols, and a space breaks up each CI command. Keeps line
 /// breaks, tabs and, with `color`, foreground colours.
 pub(crate) fn sanitize_output(text: &str, color: bool) -> Cow<'_, str> {
-    let symbol = |c| replacement(c).filter(|_| !matches!(c, '\n' | '\t'));
+    let symbol = |c| control_symbol(c).filter(|_| !matches!(c, '\n' | '\t'));
     if text.chars().all(|c| symbol(c).is_none()) && !has_ci_command(text) {
         return Cow::Borrowed(text);
     }
@@ -94,7 +94,7 @@ fn color_code_len(text: &str) -> usize {
 }
 
 /// The replacement for a character that could control a terminal. All of these are in the Basic Multilingual Plane.
-pub(super) fn replacement(c: char) -> Option<char> {
+pub(super) fn control_symbol(c: char) -> Option<char> {
     match c {
         // The block "Control Pictures" mirrors the first 32 characters.
         '\0'..='\u{1f}' => char::from_u32(0x2400 + u32::from(c)),

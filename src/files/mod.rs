@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use paths::reject_checkout_symlinks;
 pub(crate) use reader::{AccessPolicy, ConfinedReader, is_stdin};
 pub(crate) use secrets::{LocalSecrets, write_secrets};
-pub(crate) use write::{check_new, check_overwrite, rewrite, write_atomic};
+pub(crate) use write::{check_can_create, check_can_overwrite, rewrite_files, write_atomic};
 
 /// Several times the size of a spec with 10,000 nodes.
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -50,7 +50,7 @@ pub(crate) enum FileError {
     UnexpectedContent(&'static str),
     #[error("{0}")]
     Git(String),
-    #[error("{}", crate::diagnostic::io_message(.0))]
+    #[error("{}", crate::diagnostic::io_error_message(.0))]
     Io(#[from] io::Error),
 }
 
@@ -61,7 +61,7 @@ impl FileError {
 }
 
 /// Reads a file or pipe that an option names, such as `--baseline`.
-pub(crate) fn read_argument(path: &Path) -> Result<Vec<u8>, FileError> {
+pub(crate) fn read_cli_file(path: &Path) -> Result<Vec<u8>, FileError> {
     reject_checkout_symlinks(path)?;
     read_limited(File::open(path)?)
 }

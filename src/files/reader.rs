@@ -15,7 +15,7 @@ use super::{
     FileError, MAX_FILE_BYTES, O_NONBLOCK, paths, read_limited, read_regular, reject_checkout_symlinks,
 };
 use crate::import::is_manifest;
-use crate::spec::ReadText;
+use crate::spec::FileReader;
 
 /// What diagnostics call standard input.
 const STDIN_NAME: &str = "<stdin>";
@@ -38,14 +38,14 @@ pub(crate) enum AccessPolicy<'a> {
 
 /// Reads regular files of limited size below its root directories, and nothing in `.git`.
 ///
-/// As a [`ReadText`] it accepts only the files of a spec; [`Self::server_configs`] is its counterpart for redis.conf.
+/// As a [`FileReader`] it accepts only the files of a spec; [`Self::server_config_reader`] is its counterpart for redis.conf.
 pub(crate) struct ConfinedReader {
     /// Where relative paths start.
     base_dir: PathBuf,
     /// The repositories of the inputs.
     roots: Vec<PathBuf>,
     /// Read-only additions to the roots. `None` if the user cannot add any.
-    allowed: Option<Vec<PathBuf>>,
+    allowed_paths: Option<Vec<PathBuf>>,
     /// Inputs that the user chose and no symlink redirects. Their content is not checked.
     direct_inputs: Vec<PathBuf>,
     /// Standard input or a pipe, which can be read only once.
@@ -60,7 +60,7 @@ impl ConfinedReader {
         ConfinedReader {
             base_dir: dir.to_owned(),
             roots: vec![dir.to_owned()],
-            allowed: None,
+            allowed_paths: None,
             direct_inputs: Vec::new(),
             piped_input: OnceLock::new(),
             revision: None,
@@ -73,7 +73,7 @@ impl ConfinedReader {
         let mut reader = Self::for_dir(&std::env::current_dir().unwrap_or_else(|_| ".".into()));
         let AccessPolicy::Repository { allowed } = policy else { return reader };
         let inputs = inputs.iter().map(AsRef::as_ref);
-        reader.allowed = Some(allowed.to_vec());
+        reader.allowed_paths = Some(allowed.to_vec());
         reader.roots = inputs.clone().map(|input| paths::input_root(input, &reader.base_dir)).collect();
         reader.roots.dedup();
         // Shells pass `<(command)` as a symlink in one of these directories.
@@ -102,7 +102,7 @@ impl ConfinedReader {
         let mut reader = Self::for_dir(&std::env::current_dir()?);
         let tree = GitTree::open(revision, &reader.base_dir)?;
         if let AccessPolicy::Repository { allowed } = policy {
-            reader.allowed = Some(allowed.to_vec());
+            reader.allowed_paths = Some(allowed.to_vec());
             reader.roots = vec![tree.root.clone()];
             // As in git, only `./` and `../` make the path relative to the current directory.
             if !path.starts_with(".") && !path.starts_with("..") {
@@ -130,13 +130,13 @@ impl ConfinedReader {
         self.read_text(name, |real_path, text| {
             // Manifests hold passwords in too many forms to let an MCP client choose one.
             let is_user_manifest =
-                self.allowed.is_some() && is_manifest(name, text) && is_manifest(real_path, text);
+                self.allowed_paths.is_some() && is_manifest(name, text) && is_manifest(real_path, text);
             if is_user_manifest { Ok(()) } else { expect_server_config(text) }
         })
     }
 
     /// A reader for the files that server configuration, a manifest or a unit refers to.
-    pub(crate) fn server_configs(&self) -> ServerConfigReader<'_> {
+    pub(crate) fn server_config_reader(&self) -> ServerConfigReader<'_> {
         ServerConfigReader {
             reader: self,
             bytes_read: Cell::new(0),
@@ -207,7 +207,7 @@ impl ConfinedReader {
         }
         let real_path = self.resolve(path)?;
         let text = decode(path, self.read_bytes(&real_path)?)?;
-        if !self.allowed.iter().flatten().any(|allowed| *allowed == real_path) {
+        if !self.allowed_paths.iter().flatten().any(|allowed| *allowed == real_path) {
             check_content(&real_path, &text)?;
         }
         Ok(text)
@@ -230,7 +230,7 @@ impl ConfinedReader {
     }
 
     fn root_containing(&self, real_path: &Path) -> Result<&PathBuf, FileError> {
-        let roots = self.roots.iter().chain(self.allowed.iter().flatten());
+        let roots = self.roots.iter().chain(self.allowed_paths.iter().flatten());
         let root = roots.clone().find(|root| real_path.starts_with(root));
         root.ok_or_else(|| FileError::OutsideRoots(roots.cloned().collect()))
     }
@@ -245,7 +245,7 @@ impl ConfinedReader {
     }
 }
 
-impl ReadText for ConfinedReader {
+impl FileReader for ConfinedReader {
     fn read(&self, path: &Path) -> Result<String, String> {
         let text = self.read_text(path, |real_path, text| expect_spec_file(path, real_path, text));
         text.map_err(|error| error.to_string())
@@ -257,7 +257,7 @@ impl ReadText for ConfinedReader {
 
     fn access_help(&self, path: &Path) -> Option<String> {
         let can_allow =
-            self.allowed.is_some() && matches!(self.resolve(path), Err(FileError::OutsideRoots(_)));
+            self.allowed_paths.is_some() && matches!(self.resolve(path), Err(FileError::OutsideRoots(_)));
         // The input chose the path, so a command that names it would not be safe to paste.
         can_allow.then(|| "if you trust this input, allow the directory with `--allow-path DIR`".to_owned())
     }
@@ -283,7 +283,7 @@ impl ServerConfigReader<'_> {
     }
 }
 
-impl ReadText for ServerConfigReader<'_> {
+impl FileReader for ServerConfigReader<'_> {
     fn read(&self, path: &Path) -> Result<String, String> {
         let result = if self.bytes_read.get() > MAX_INCLUDED_BYTES {
             Err(format!("the included files are larger than {} MiB in total", MAX_INCLUDED_BYTES >> 20))

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::{read_argument, read_unconfined, write_atomic};
+use super::{read_cli_file, read_unconfined, write_atomic};
 use crate::render::{Secret, SecretSource};
 use crate::spec::SecretRef;
 
@@ -41,7 +41,7 @@ impl LocalSecrets {
                            change the secrets";
             return Err(message.to_owned());
         }
-        let bytes = read_argument(path).map_err(|error| error.to_string())?;
+        let bytes = read_cli_file(path).map_err(|error| error.to_string())?;
         if bytes.contains(&0) {
             return Err("it contains a NUL byte, which is not allowed in passwords".to_owned());
         }

@@ -23,7 +23,7 @@ pub(crate) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), S
 }
 
 /// Fails unless a new file may be created at this path.
-pub(crate) fn check_new(path: &Path) -> Result<(), String> {
+pub(crate) fn check_can_create(path: &Path) -> Result<(), String> {
     reject_checkout_symlinks(path).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
     if path.exists() {
         Err(format!("{} already exists: choose another path", path.display()))
@@ -33,7 +33,7 @@ pub(crate) fn check_new(path: &Path) -> Result<(), String> {
 }
 
 /// Fails if the file exists and `is_generated` does not recognize its content.
-pub(crate) fn check_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) -> Result<(), String> {
+pub(crate) fn check_can_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) -> Result<(), String> {
     let name = path.display();
     match reject_checkout_symlinks(path).and_then(|()| read_unconfined(path)) {
         Ok(old) if is_generated(&old) => Ok(()),
@@ -47,7 +47,7 @@ pub(crate) fn check_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool)
 
 /// Edits files that `reader` has read, given as (name, old text, new text). They keep their mode and owner. All new
 /// versions are staged before the first file is replaced.
-pub(crate) fn rewrite<'a>(
+pub(crate) fn rewrite_files<'a>(
     reader: &ConfinedReader,
     edits: impl Iterator<Item = (&'a str, &'a str, &'a str)>,
 ) -> Result<(), String> {

@@ -9,21 +9,21 @@ use super::manifests::{ManifestServer, build_server, command_words, server_in_se
 use crate::servers::catalog::Engine;
 use crate::servers::text::conf::split_args;
 use crate::servers::text::env_file::EnvFile;
-use crate::spec::ReadText;
+use crate::spec::FileReader;
 
 /// Whether `text` is a systemd service unit.
-pub(super) fn is_unit(text: &str) -> bool {
+pub(super) fn is_systemd_unit(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("ExecStart="))
 }
 
 /// The servers in the `ExecStart` lines, with environment variables expanded.
-pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) -> Vec<ManifestServer> {
+pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn FileReader) -> Vec<ManifestServer> {
     let text = text.replace("\\\n", " ");
     let mut variables: BTreeMap<String, String> = BTreeMap::new();
     let mut add_variables = |text: String| {
         let file = EnvFile::parse(text);
         variables.extend(file.entries().iter().map(|entry| {
-            let (name, value) = (entry.name.lossy(), entry.value.lossy());
+            let (name, value) = (entry.name.to_string_lossy(), entry.value.to_string_lossy());
             (name.into_owned(), value.into_owned())
         }));
     };
@@ -32,7 +32,7 @@ pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) ->
         match key {
             "Environment" => {
                 let words = split_args(value.as_bytes(), 0).unwrap_or_default();
-                words.iter().map(|word| word.lossy().into_owned()).for_each(&mut add_variables);
+                words.iter().map(|word| word.to_string_lossy().into_owned()).for_each(&mut add_variables);
             }
             "EnvironmentFile" => {
                 reader
@@ -63,7 +63,7 @@ pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) ->
 }
 
 /// The servers that an Ansible playbook or task list starts, as containers or as plain commands.
-pub(super) fn servers_in_tasks(tasks: &Value, path: &Path, reader: &dyn ReadText) -> Vec<ManifestServer> {
+pub(super) fn servers_in_tasks(tasks: &Value, path: &Path, reader: &dyn FileReader) -> Vec<ManifestServer> {
     let children: Vec<&Value> = match tasks {
         Value::Array(items) => items.iter().collect(),
         Value::Object(task) => {

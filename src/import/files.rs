@@ -11,7 +11,7 @@ use crate::diagnostic::{SourceId, Sources, Span};
 use crate::servers::catalog::Release;
 use crate::servers::text::acl::AclFile;
 use crate::servers::text::conf::{Arg, ConfDirective, ConfDoc, split_args};
-use crate::spec::ReadText;
+use crate::spec::FileReader;
 
 /// The configuration files of one server.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ const MAX_NAME_LENGTH: usize = 100;
 
 impl ServerFiles {
     /// Parses the main file, `text`, and reads the files that it refers to.
-    pub fn read(kind: ConfigKind, path: &Path, text: String, reader: &dyn ReadText) -> Self {
+    pub fn read(kind: ConfigKind, path: &Path, text: String, reader: &dyn FileReader) -> Self {
         Self::read_with_first_source(0, kind, path, text, reader)
     }
 
@@ -55,7 +55,7 @@ impl ServerFiles {
         kind: ConfigKind,
         path: &Path,
         text: String,
-        reader: &dyn ReadText,
+        reader: &dyn FileReader,
     ) -> Self {
         let mut files = ServerFiles::new(kind);
         for _ in 0..first_source {
@@ -66,9 +66,9 @@ impl ServerFiles {
     }
 
     /// The options on the command line of a server, and the file that it names.
-    pub fn from_command_line(command: &str, reader: &dyn ReadText) -> Self {
+    pub fn from_command_line(command: &str, reader: &dyn FileReader) -> Self {
         let words = split_args(command.as_bytes(), 0).unwrap_or_default();
-        let binary = words.first().map(|word| word.lossy().into_owned()).unwrap_or_default();
+        let binary = words.first().map(|word| word.to_string_lossy().into_owned()).unwrap_or_default();
         let is_option = |word: &&Arg| word.value.starts_with(b"-");
         let kind = match binary.rsplit('/').next().unwrap_or_default() {
             name if name.contains("memcached") => ConfigKind::Memcached,
@@ -102,7 +102,7 @@ impl ServerFiles {
         files.docs.push((id, ConfDoc::parse(lines)));
         if let Some(file) = file {
             let span = Span { source: id, start: file.span.start, end: file.span.end };
-            files.include(Path::new(""), Path::new(&*file.lossy()), span, reader, 0);
+            files.include(Path::new(""), Path::new(&*file.to_string_lossy()), span, reader, 0);
         }
         let doc = &files.docs[0].1;
         files.order.extend(doc.directives().map(|(line, _)| (0, line)));
@@ -124,26 +124,26 @@ impl ServerFiles {
         }
     }
 
-    fn add(&mut self, path: &Path, text: String, reader: &dyn ReadText, depth: usize) {
+    fn add(&mut self, path: &Path, text: String, reader: &dyn FileReader, depth: usize) {
         let text = collapse_placeholders(text);
         let doc = ConfDoc::parse(text.as_str());
         let id = self.sources.add(path.to_string_lossy(), text);
         let doc_index = self.docs.len();
         let includes: Vec<(usize, PathBuf, Span)> = doc
             .directives()
-            .map(|(line, directive)| (line, directive.is("include"), directive))
+            .map(|(line, directive)| (line, directive.has_name("include"), directive))
             .flat_map(|(line, includes, directive)| {
                 let args = if includes { directive.args.as_slice() } else { &[] };
                 let span = Span { source: id, start: directive.span().start, end: directive.span().end };
-                args.iter().map(move |arg| (line, PathBuf::from(arg.lossy().into_owned()), span))
+                args.iter().map(move |arg| (line, PathBuf::from(arg.to_string_lossy().into_owned()), span))
             })
             .collect();
         let lines: Vec<usize> = doc.directives().map(|(line, _)| line).collect();
         if self.kind == ConfigKind::Acl {
             self.acl_file = Some((id, AclFile::parse(doc.to_bytes())));
         }
-        let acl_path = doc.directives().filter(|(_, line)| line.is("aclfile")).last();
-        let acl_path = acl_path.and_then(|(_, line)| Some(line.args.first()?.lossy().into_owned()));
+        let acl_path = doc.directives().filter(|(_, line)| line.has_name("aclfile")).last();
+        let acl_path = acl_path.and_then(|(_, line)| Some(line.args.first()?.to_string_lossy().into_owned()));
         self.docs.push((id, doc));
         if let Some(file) = acl_path.filter(|file| !file.is_empty()) {
             let file = path.parent().unwrap_or(Path::new("")).join(file);
@@ -162,7 +162,7 @@ impl ServerFiles {
     }
 
     /// Reads the files of an `include` line. A pattern without a match includes nothing.
-    fn include(&mut self, from: &Path, pattern: &Path, span: Span, reader: &dyn ReadText, depth: usize) {
+    fn include(&mut self, from: &Path, pattern: &Path, span: Span, reader: &dyn FileReader, depth: usize) {
         if depth == MAX_DEPTH || self.docs.len() > MAX_FILES {
             self.unreadable_includes.push((span, "too many files include each other".to_owned()));
             return;
@@ -191,11 +191,12 @@ impl ServerFiles {
 
     /// The span and name of each repeated user declaration.
     pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
-        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.is("user"));
-        let in_conf =
-            lines.filter_map(|(source, line)| Some((source, line.args.first()?.span, line.args[0].lossy())));
+        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name("user"));
+        let in_conf = lines.filter_map(|(source, line)| {
+            Some((source, line.args.first()?.span, line.args[0].to_string_lossy()))
+        });
         let in_file = self.acl_file.iter().flat_map(|(source, file)| {
-            file.users().map(|(_, user)| (*source, user.name.span, user.name.lossy()))
+            file.users().map(|(_, user)| (*source, user.name.span, user.name.to_string_lossy()))
         });
         let mut seen = BTreeSet::new();
         in_conf.chain(in_file).filter_map(move |(source, span, name)| {
@@ -207,9 +208,9 @@ impl ServerFiles {
     /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
     pub(crate) fn declares_default_user(&self) -> bool {
         let is_default = |line: &ConfDirective| {
-            line.is("user") && line.args.first().is_some_and(|name| name.value == b"default")
+            line.has_name("user") && line.args.first().is_some_and(|name| name.value == b"default")
         };
-        self.lines().any(|(_, line)| line.is("aclfile") || is_default(line))
+        self.lines().any(|(_, line)| line.has_name("aclfile") || is_default(line))
     }
 
     /// The text of the main file, or its command line with each option on its own line.
@@ -263,7 +264,7 @@ pub(super) fn collapse_placeholders(text: String) -> String {
 }
 
 /// Expands `*`, `?` and `[…]` in the last path component. Sorted like glob(3).
-fn expand_glob(pattern: &Path, reader: &dyn ReadText) -> Vec<PathBuf> {
+fn expand_glob(pattern: &Path, reader: &dyn FileReader) -> Vec<PathBuf> {
     let (Some(dir), Some(name)) = (pattern.parent(), pattern.file_name()) else { return Vec::new() };
     let name = name.to_string_lossy();
     if !name.contains(['*', '?', '[']) {

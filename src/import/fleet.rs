@@ -145,7 +145,7 @@ impl SkeletonBuilder<'_, '_> {
         }
         let mut hosts: Vec<String> =
             group.members.iter().map(|index| self.add_instance_host(*index)).collect();
-        if let Some((host, port)) = &group.primary {
+        if let Some((host, port)) = &group.unimported_primary {
             hosts.insert(0, self.add_host(host, "primary"));
             self.draft.comments.insert(
                 format!("{engine}.{}", group.name),
@@ -153,7 +153,8 @@ impl SkeletonBuilder<'_, '_> {
             );
         }
         let first_port = group.members.first().map(|index| instances[*index].port);
-        let base_port = group.primary.as_ref().map(|(_, port)| *port).or(first_port).unwrap_or(6379);
+        let base_port =
+            group.unimported_primary.as_ref().map(|(_, port)| *port).or(first_port).unwrap_or(6379);
         if base_port != 6379 {
             set("port", RawValue::Integer(base_port.into()));
         }
@@ -168,7 +169,7 @@ impl SkeletonBuilder<'_, '_> {
             }
         }
         let mut nodes = RawTable::default();
-        let offset = usize::from(group.primary.is_some());
+        let offset = usize::from(group.unimported_primary.is_some());
         for (position, index) in group.members.iter().enumerate() {
             let host = &hosts[position + offset];
             let port = instances[*index].port;
@@ -379,12 +380,14 @@ fn observed_pins(
     let first_slot = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
     let mut primaries: Vec<(Option<u16>, &str)> = memberships
         .iter()
-        .filter_map(|membership| Some((first_slot(membership.slots.as_ref()?), membership.primary.as_str())))
+        .filter_map(|membership| {
+            Some((first_slot(membership.slots.as_ref()?), membership.primary_id.as_str()))
+        })
         .collect();
     primaries.sort_unstable();
     let mut pins = RawTable::default();
     for ((membership, host), index) in memberships.iter().zip(hosts).zip(&group.members) {
-        let number = primaries.iter().position(|(_, primary)| *primary == membership.primary)? + 1;
+        let number = primaries.iter().position(|(_, primary)| *primary == membership.primary_id)? + 1;
         let port = instances[*index].port;
         let mut pin = pin(host, port, number, membership.slots.is_some());
         if let Some(slots) = &membership.slots {

@@ -15,7 +15,7 @@ pub(super) struct ServerGroup {
     pub(super) members: Vec<usize>,
     pub(super) topology: TopologyKind,
     /// Host and port of the primary, if its file was not imported.
-    pub(super) primary: Option<(String, u16)>,
+    pub(super) unimported_primary: Option<(String, u16)>,
     /// Its master name in Sentinel.
     pub(super) master_name: Option<String>,
 }
@@ -39,7 +39,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
             name,
             members: cluster.clone(),
             topology: TopologyKind::Cluster,
-            primary: None,
+            unimported_primary: None,
             master_name: None,
         });
     }
@@ -82,7 +82,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
             (None, false) => TopologyKind::Standalone,
         };
         let name = master_name.clone().unwrap_or_else(|| name_from_path(instances[members[0]].files, "main"));
-        groups.push(ServerGroup { name, members, topology, primary: primary.err(), master_name });
+        groups.push(ServerGroup { name, members, topology, unimported_primary: primary.err(), master_name });
     }
     // Monitored primaries for which no server file was imported.
     for (name, monitored) in instances.iter().flat_map(|instance| &instance.monitored) {
@@ -92,7 +92,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
                 name: name.clone(),
                 members: Vec::new(),
                 topology: TopologyKind::Sentinel,
-                primary: Some((address.value.clone(), *port)),
+                unimported_primary: Some((address.value.clone(), *port)),
                 master_name: Some(name.clone()),
             });
         }

@@ -46,14 +46,15 @@ impl ConfigKind {
         let doc = ConfDoc::parse(text);
         let mut directives = doc.directives().map(|(_, line)| line).peekable();
         let is_monitor = |line: &ConfDirective| {
-            line.is("sentinel") && line.args.first().is_some_and(|arg| arg.lossy() == "monitor")
+            line.has_name("sentinel")
+                && line.args.first().is_some_and(|arg| arg.to_string_lossy() == "monitor")
         };
         let has_sentinel_path =
             path.iter().rev().take(2).any(|part| part.to_string_lossy().contains("sentinel"));
         if has_sentinel_path || doc.directives().any(|(_, line)| is_monitor(line)) {
             return Some(ConfigKind::Sentinel);
         }
-        let only_users = directives.peek().is_some() && directives.all(|line| line.is("user"));
+        let only_users = directives.peek().is_some() && directives.all(|line| line.has_name("user"));
         Some(if only_users { ConfigKind::Acl } else { ConfigKind::Server })
     }
 }

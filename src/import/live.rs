@@ -11,11 +11,13 @@ use crate::servers::catalog::memcached::{self, OptionSyntax};
 use crate::servers::catalog::sentinel::{self, SentinelScope};
 use crate::servers::catalog::{self, SettingOwner, SpecialSyntax, Target};
 use crate::servers::text::conf::write_directive;
-use crate::servers::value::{Defaults, Value, option_value_from_stat, parse_config_get, printed_option};
+use crate::servers::value::{
+    Defaults, Value, option_value_from_stat, option_value_to_stat, parse_config_get,
+};
 use crate::spec::NoFiles;
 
 /// Fails if the server's settings could not be read. Source IDs start at `first_source`.
-pub(crate) fn from_state(
+pub(crate) fn server_files_from_state(
     first_source: usize,
     address: &Address,
     state: &NodeState,
@@ -33,7 +35,9 @@ pub(crate) fn from_state(
                 let Some(facts) = option.at(state.identity.version) else { continue };
                 let Some(row) = facts.stat.and_then(|stat| rows.get(stat.name)) else { continue };
                 let has_listen_address = option.name == "listen" && row != "NULL";
-                if !has_listen_address && printed_option(facts, None).is_none_or(|default| default == *row) {
+                if !has_listen_address
+                    && option_value_to_stat(facts, None).is_none_or(|default| default == *row)
+                {
                     continue;
                 }
                 let value = option_value_from_stat(facts, row);
@@ -76,7 +80,7 @@ pub struct LiveServerInfo {
 #[derive(Debug)]
 pub struct ShardMembership {
     /// The ID of the shard's primary.
-    pub primary: String,
+    pub primary_id: String,
     /// The slots, if this is the primary.
     pub slots: Option<String>,
 }
@@ -89,7 +93,7 @@ fn shard_membership(state: &ServerState) -> Option<ShardMembership> {
         (first, last) => format!("{first}-{last}"),
     });
     let slots = myself.primary_id.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
-    Some(ShardMembership { primary: myself.shard().to_owned(), slots })
+    Some(ShardMembership { primary_id: myself.shard_primary_id().to_owned(), slots })
 }
 
 fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {

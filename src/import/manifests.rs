@@ -8,11 +8,11 @@ use serde_json::Value;
 
 use super::ConfigKind;
 use super::bitnami::{BitnamiEnv, environment};
-use super::commands::{is_unit, servers_in_tasks, servers_in_unit};
+use super::commands::{is_systemd_unit, servers_in_tasks, servers_in_unit};
 use super::files::collapse_placeholders;
 use crate::servers::catalog::{Engine, Release, supported_minors};
 use crate::servers::text::conf::{split_args, write_directive};
-use crate::spec::ReadText;
+use crate::spec::FileReader;
 use crate::spec::secrets::may_hold_secret;
 
 /// The default DNS suffix of Kubernetes services.
@@ -53,7 +53,7 @@ pub(crate) fn is_manifest(path: &Path, text: &str) -> bool {
     }
     let is_yaml = path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml");
     is_yaml
-        || is_unit(text)
+        || is_systemd_unit(text)
         || text.lines().any(|line| line.starts_with("apiVersion:") || line.starts_with("services:"))
 }
 
@@ -61,9 +61,9 @@ pub(crate) fn is_manifest(path: &Path, text: &str) -> bool {
 pub fn servers_in_manifest(
     path: &Path,
     text: &str,
-    reader: &dyn ReadText,
+    reader: &dyn FileReader,
 ) -> Result<Vec<ManifestServer>, String> {
-    if is_unit(text) {
+    if is_systemd_unit(text) {
         return Ok(servers_in_unit(path, text, reader));
     }
     let documents: Vec<Value> = serde_saphyr::from_multiple(text).map_err(|error| {
@@ -91,7 +91,7 @@ pub(super) fn server_in_service(
     name: &str,
     service: &Value,
     path: &Path,
-    reader: &dyn ReadText,
+    reader: &dyn FileReader,
 ) -> Option<ManifestServer> {
     let engine = image_engine(service)?;
     let mut text = String::new();
@@ -211,7 +211,7 @@ fn is_server_binary(word: &str) -> bool {
 
 fn split_words(text: &str) -> Vec<String> {
     let words = split_args(collapse_placeholders(text.to_owned()).as_bytes(), 0).unwrap_or_default();
-    words.iter().map(|word| word.lossy().into_owned()).collect()
+    words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
 }
 
 /// Appends the settings from the environment and the command line to `text`, the mounted configuration.
@@ -291,7 +291,7 @@ mod tests {
 
     struct FixedContent;
 
-    impl ReadText for FixedContent {
+    impl FileReader for FixedContent {
         fn read(&self, _: &Path) -> Result<String, String> {
             Ok("maxmemory 1gb\n".to_owned())
         }

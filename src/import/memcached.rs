@@ -20,23 +20,27 @@ pub(super) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Spa
     let (words, mut errors) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
-    let span =
-        |location: ArgLocation| words.get(location.arg).map_or_else(ByteRange::default, |word| word.span);
+    let span = |location: ArgLocation| {
+        words.get(location.arg_index).map_or_else(ByteRange::default, |word| word.span)
+    };
     let mut options = RawTable::default();
     for item in read_argv(&values, &specs) {
         match item {
             ArgvItem::Option { spec, location, value } if spec.name == "extended" => {
                 let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
-                    let text = sub.value.map(|value| value.lossy().into_owned());
+                    let text = sub.value.map(|value| value.to_string_lossy().into_owned());
                     let span = source_span(source, span(value.1));
-                    add_option(&mut options, &sub.name.lossy(), text, span, span);
+                    add_option(&mut options, &sub.name.to_string_lossy(), text, span, span);
                 }
             }
             ArgvItem::Option { spec, location, value } => {
                 let text = value.as_ref().map(|value| String::from_utf8_lossy(&value.bytes).into_owned());
                 let value = value.map_or(span(location), |value| span(value.location));
-                let name = spec.short.and_then(memcached::flag).map_or(spec.name, |option| option.name);
+                let name = spec
+                    .short
+                    .and_then(memcached::option_by_short_flag)
+                    .map_or(spec.name, |option| option.name);
                 add_option(
                     &mut options,
                     name,
@@ -62,7 +66,7 @@ fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>)
     let mut words = Vec::new();
     for (variable, option) in VARIABLES {
         if let Some(entry) = file.get(variable).filter(|entry| !entry.value.value.is_empty()) {
-            let value = format!("{option}={}", entry.value.lossy());
+            let value = format!("{option}={}", entry.value.to_string_lossy());
             words.push(Word { value: value.into_bytes(), span: entry.value.span });
         }
     }
@@ -73,11 +77,11 @@ fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>)
 fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
     let OptionSyntax::Flag { short, long } = option.syntax else { return None };
     let takes = match newest_facts(option) {
-        Some(facts) if !facts.takes_value() => TakesValue::Nothing,
+        Some(facts) if !facts.takes_value() => TakesValue::No,
         Some(facts) if facts.without_value.is_some() => TakesValue::OptionalLong,
-        _ => TakesValue::Value,
+        _ => TakesValue::Required,
     };
-    Some(OptionSpec { name: long.unwrap_or(option.name), short: Some(short), takes })
+    Some(OptionSpec { name: long.unwrap_or(option.name), short: Some(short), takes_value: takes })
 }
 
 fn newest_facts(option: &MemcachedOption) -> Option<&'static OptionFacts> {

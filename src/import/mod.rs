@@ -21,7 +21,7 @@ pub use files::ServerFiles;
 pub(crate) use fleet::{SpecDraft, build_skeleton};
 pub(crate) use instance::{ImportedInstance, LAYOUT_DIRECTIVES};
 pub use kind::ConfigKind;
-pub(crate) use live::from_state;
+pub(crate) use live::server_files_from_state;
 pub(crate) use manifests::is_manifest;
 pub use manifests::servers_in_manifest;
 pub(crate) use secrets::ImportedSecrets;

@@ -32,14 +32,15 @@ pub(super) fn read_sentinel(
     secrets: &mut ImportedSecrets,
 ) -> BTreeMap<String, MonitoredPrimary> {
     let mut primaries: BTreeMap<String, MonitoredPrimary> = BTreeMap::new();
-    for (source, line) in lines.iter().filter(|(_, line)| line.is("sentinel")) {
+    for (source, line) in lines.iter().filter(|(_, line)| line.has_name("sentinel")) {
         let Some((name, args)) = line.args.split_first() else { continue };
-        let name = name.lossy().to_ascii_lowercase();
+        let name = name.to_string_lossy().to_ascii_lowercase();
         let known = directive(target, &name);
         let is_per_primary =
             known.is_none_or(|known| known.scope == SentinelScope::Primary) && !args.is_empty();
-        let (primary, args) = if is_per_primary { (Some(args[0].lossy()), &args[1..]) } else { (None, args) };
-        let words: Vec<String> = args.iter().map(|arg| arg.lossy().into_owned()).collect();
+        let (primary, args) =
+            if is_per_primary { (Some(args[0].to_string_lossy()), &args[1..]) } else { (None, args) };
+        let words: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
         let monitored = primary.map(|name| primaries.entry(name.into_owned()).or_default());
         if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
             secrets.spans.extend(args.iter().map(|arg| source_span(*source, arg.span)));

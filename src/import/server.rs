@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::secrets::ImportedSecrets;
 use super::{ConfigKind, ServerFiles, args_span, source_span};
 use crate::diagnostic::{SourceId, Span};
-use crate::servers::catalog::{self, Directive, DirectiveFacts, Repeat, Target, Version};
+use crate::servers::catalog::{self, Directive, DirectiveFacts, RepeatBehavior, Target, Version};
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, AclUser, read_conf_user, write_rule};
 use crate::servers::text::conf::ConfDirective;
-use crate::servers::value::{format_size, line_text, takes_list};
+use crate::servers::value::{args_to_spec_string, format_size, takes_list};
 use crate::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
 use crate::spec::secrets::may_hold_secret;
 
@@ -38,12 +38,12 @@ pub(super) fn read_server(
     }
     let mut settings: BTreeMap<String, Vec<SourceLine<'_>>> = BTreeMap::new();
     for (source, line) in &lines {
-        if line.is("user") {
+        if line.has_name("user") {
             if let Ok(user) = read_conf_user(line) {
                 server.add_user(*source, &user, secrets);
             }
-        } else if !line.is("sentinel") {
-            let name = line.key().into_owned();
+        } else if !line.has_name("sentinel") {
+            let name = line.lowercase_name().into_owned();
             let name = catalog::directive(target, &name).map_or(name, |directive| directive.name.to_owned());
             settings.entry(name).or_default().push((*source, line));
         }
@@ -63,18 +63,19 @@ impl ServerTables {
     /// Adds one setting. `lines` are all occurrences of its directive, in order.
     fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut ImportedSecrets) {
         let Some((source, last)) = lines.last() else { return };
-        let known = catalog::directive(target, &last.key());
+        let known = catalog::directive(target, &last.lowercase_name());
         let known = known.and_then(|directive| Some((directive, directive.within(target.versions).last()?)));
         let Some(value) = spec_value(lines, known, secrets) else { return };
         let overrode = match known {
-            Some((_, facts)) if facts.repeat != Repeat::LastWins => Vec::new(),
+            Some((_, facts)) if facts.repeat != RepeatBehavior::LastWins => Vec::new(),
             _ => lines[..lines.len() - 1]
                 .iter()
                 .map(|(source, line)| source_span(*source, line.name.span))
                 .collect(),
         };
-        let entry = RawEntry { key_span: source_span(*source, last.name.span), value, overrode };
-        self.config.entries.insert(last.key().into_owned(), Box::new(entry));
+        let entry =
+            RawEntry { key_span: source_span(*source, last.name.span), value, overridden_spans: overrode };
+        self.config.entries.insert(last.lowercase_name().into_owned(), Box::new(entry));
     }
 
     /// Unless it is declared, the default user has all permissions.
@@ -101,7 +102,7 @@ impl ServerTables {
 
     /// A later declaration replaces an earlier one, as in Redis 6.
     pub(super) fn add_user(&mut self, source: SourceId, user: &AclUser, secrets: &mut ImportedSecrets) {
-        let name = user.name.lossy().into_owned();
+        let name = user.name.to_string_lossy().into_owned();
         let mut record = RawTable::default();
         let (mut enabled, mut rules, mut passwords) = (None, Vec::new(), Vec::new());
         for rule in &user.rules.rules {
@@ -161,13 +162,14 @@ fn spec_value(
     let span = |source: SourceId, line: &ConfDirective| args_span(source, &line.args, line);
     let last_span = span(*source, last);
     let is_malformed_secret = last.args.len() > 1 && known.is_some_and(|(directive, _)| directive.secret);
-    let may_be_secret = is_malformed_secret || may_hold_secret(&last.key());
+    let may_be_secret = is_malformed_secret || may_hold_secret(&last.lowercase_name());
     if may_be_secret {
         secrets.spans.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
     }
     let Some((directive, facts)) = known else {
         // Probably a misspelled password directive: keep its value out of the spec.
-        let is_name = last.key().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        let is_name =
+            last.lowercase_name().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
         if may_be_secret || !is_name {
             return None;
         }
@@ -192,7 +194,7 @@ fn spec_value(
     }
     let node = |(source, line): &SourceLine<'_>| {
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
-        let text = line_text(facts, &args);
+        let text = args_to_spec_string(facts, &args);
         let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
         let value = match (facts.kind, text.as_str()) {
             (catalog::ValueKind::Bool, "yes" | "no") => RawValue::Bool(text == "yes"),
@@ -205,7 +207,7 @@ fn spec_value(
         };
         RawNode { value, span: span(*source, line) }
     };
-    if facts.repeat == Repeat::LastWins || lines.len() == 1 {
+    if facts.repeat == RepeatBehavior::LastWins || lines.len() == 1 {
         return lines.last().map(node);
     }
     Some(RawNode { value: RawValue::List(lines.iter().map(node).collect()), span: last_span })
@@ -216,7 +218,7 @@ pub(super) fn string_node(text: &str, span: Span) -> RawNode {
 }
 
 fn arg_text(arg: &text::conf::Arg) -> String {
-    arg.lossy().into_owned()
+    arg.to_string_lossy().into_owned()
 }
 
 /// The name of the environment variable that replaces a password.

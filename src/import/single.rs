@@ -112,8 +112,8 @@ pub(crate) fn single_server_spec(
 fn record_secret_spans(source: SourceId, line: &ConfDirective, secrets: &mut ImportedSecrets) {
     // `sentinel auth-pass NAME PASSWORD`
     let (name, args) = match line.args.split_first() {
-        Some((subcommand, args)) if line.is("sentinel") => (subcommand.lossy(), args),
-        _ => (line.key(), line.args.as_slice()),
+        Some((subcommand, args)) if line.has_name("sentinel") => (subcommand.to_string_lossy(), args),
+        _ => (line.lowercase_name(), line.args.as_slice()),
     };
     let args = if name == "masteruser" { args.get(1..).unwrap_or_default() } else { args };
     if name == "masteruser" || may_hold_secret(&name) {

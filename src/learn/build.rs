@@ -14,8 +14,8 @@ pub(super) fn detect(server: &mut RedisClient, version: Version) -> Result<Build
 /// Assumes support for defragmentation and systemd, which no read-only command shows. TLS is only detectable before
 /// 7.0: later builds always list its directives, so names and defaults do not depend on it.
 pub(super) fn detect_read_only(server: &mut RedisClient) -> Result<Build, ClientError> {
-    let tls = !server.config("tls-port")?.is_empty();
-    let modules = match server.strings(&["MODULE", "LIST"]) {
+    let tls = !server.config_get("tls-port")?.is_empty();
+    let modules = match server.query_strings(&["MODULE", "LIST"]) {
         Ok(loaded) => loaded.iter().fold(Modules::NONE, |modules, name| match name.as_str() {
             "search" => modules.with(Feature::Search),
             "ReJSON" => modules.with(Feature::Json),

@@ -25,7 +25,7 @@ pub(super) fn learn(
     let mut changes = FactChanges::new();
     for name in names {
         let (known, found) = (known.remove(&name), found.remove(&name));
-        if report.differs(Aspect::Commands, &name, &known, &found) {
+        if report.record_if_different(Aspect::Commands, &name, &known, &found) {
             let fields =
                 found.map(|categories| FactTable::from_iter([("categories".to_owned(), categories.into())]));
             changes.insert(name, fields);
@@ -37,10 +37,10 @@ pub(super) fn learn(
 /// Every command and subcommand of the server, in lower case, with its categories.
 fn query_commands(server: &mut RedisClient) -> Result<BTreeMap<String, String>, ClientError> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut categories = server.strings(&["ACL", "CAT"])?;
+    let mut categories = server.query_strings(&["ACL", "CAT"])?;
     categories.sort();
     for category in categories {
-        for command in server.strings(&["ACL", "CAT", &category])? {
+        for command in server.query_strings(&["ACL", "CAT", &category])? {
             found.entry(command.to_ascii_lowercase()).or_default().push(category.clone());
         }
     }

@@ -46,7 +46,7 @@ impl<'a> ConfigSetProbe<'a> {
 
     /// Applies the value, then restores the previous one.
     fn probe_and_restore(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
-        let previous = self.server.config(name)?.remove(name);
+        let previous = self.server.config_get(name)?.remove(name);
         match self.server.command(&["CONFIG", "SET", name, value]) {
             Ok(_) => {
                 if let Some(previous) = previous.filter(|previous| previous != value) {

@@ -66,7 +66,7 @@ pub(crate) fn learn_from_server(
 
 fn identity(server: &mut RedisClient) -> Result<Identity, ClientError> {
     let identity = server.identity()?;
-    if identity.sentinel {
+    if identity.is_sentinel {
         return Err(ClientError::ConnectionLost(
             "it is a Sentinel; ask a server of the same version".to_owned(),
         ));

@@ -39,7 +39,7 @@ impl CatalogComparison {
     }
 
     /// Records a comparison, and returns whether the server differs from the catalog.
-    pub fn differs<T: Copy + PartialEq + Debug>(
+    pub fn record_if_different<T: Copy + PartialEq + Debug>(
         &mut self,
         aspect: Aspect,
         subject: &str,

@@ -12,8 +12,8 @@ use super::{config_file, config_info};
 use crate::live::ClientError;
 use crate::live::redis::RedisClient;
 use crate::servers::catalog::{
-    Directive, DirectiveFacts, Engine, FactChanges, FactTable, SpecialSyntax, Target, ValueKind, Version,
-    Visibility, WithoutFeature, directives,
+    ConfigGetVisibility, Directive, DirectiveFacts, Engine, FactChanges, FactTable, MissingFeatureBehavior,
+    SpecialSyntax, Target, ValueKind, Version, directives,
 };
 use crate::spec::secrets::may_hold_secret;
 
@@ -24,13 +24,13 @@ pub(super) struct SettingsLearner<'a> {
 }
 
 /// The visibility and current value of each setting, by name.
-type ReportedSettings = BTreeMap<String, (Visibility, String)>;
+type ReportedSettings = BTreeMap<String, (ConfigGetVisibility, String)>;
 
 struct ProbedSetting {
     name: String,
     value: String,
     /// Its catalog entry; `None` for a new setting.
-    known: Option<(&'static Directive, &'static DirectiveFacts)>,
+    catalog_entry: Option<(&'static Directive, &'static DirectiveFacts)>,
     /// The fields that differ from the catalog.
     fields: FactTable,
 }
@@ -39,17 +39,17 @@ impl SettingsLearner<'_> {
     /// Probes every setting with `CONFIG SET` or a configuration file. The `overridden` settings were set at startup,
     /// so their values are not defaults.
     pub(super) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<FactChanges, ClientError> {
-        let mut names = self.names()?;
+        let mut names = self.query_settings()?;
         // Some versions accept any name in a file, because a module may define it.
         let rejects_unknown_names =
             config_file::probe(binary, "no-such-setting", "x")? == ProbeResult::Unknown;
-        for (name, facts) in self.spellings().into_iter().filter(|_| rejects_unknown_names) {
+        for (name, facts) in self.all_names_and_aliases().into_iter().filter(|_| rejects_unknown_names) {
             if !names.contains_key(name) && !is_statement(facts) {
                 let takes_two_args =
                     matches!(facts.kind, ValueKind::Special(SpecialSyntax::Replicaof { .. }));
                 let value = if takes_two_args { "no one" } else { "x" };
                 if config_file::probe(binary, name, value)? != ProbeResult::Unknown {
-                    names.insert(name.to_owned(), (Visibility::Never, String::new()));
+                    names.insert(name.to_owned(), (ConfigGetVisibility::Never, String::new()));
                 }
             }
         }
@@ -63,11 +63,11 @@ impl SettingsLearner<'_> {
 
     /// Learns which settings exist, without probing their values.
     pub(super) fn learn_read_only(mut self) -> Result<FactChanges, ClientError> {
-        let names = self.names()?;
+        let names = self.query_settings()?;
         let (mut changes, settings) = self.compare_names(names, false);
         let mut described = config_info::query(self.server)?;
         for mut setting in settings {
-            if setting.known.is_none() {
+            if setting.catalog_entry.is_none() {
                 setting.fields.extend(described.remove(&setting.name).unwrap_or_else(|| {
                     let about = "Learned from a running server: which values it takes is not known";
                     // Assume that it cannot be changed at runtime: the server may reject it.
@@ -82,24 +82,24 @@ impl SettingsLearner<'_> {
     }
 
     /// Queries `CONFIG GET *`, then asks for known hidden settings by name.
-    fn names(&mut self) -> Result<ReportedSettings, ClientError> {
-        let listed = self.server.config("*")?.into_iter();
+    fn query_settings(&mut self) -> Result<ReportedSettings, ClientError> {
+        let listed = self.server.config_get("*")?.into_iter();
         let mut names: ReportedSettings =
-            listed.map(|(name, value)| (name, (Visibility::Listed, value))).collect();
+            listed.map(|(name, value)| (name, (ConfigGetVisibility::Listed, value))).collect();
         // Before 7.0, no setting is hidden, and CONFIG GET takes only one name.
         if self.target.versions.first >= Version::new(7, 0, 0) {
-            let spellings = self.spellings();
+            let spellings = self.all_names_and_aliases();
             let hidden = spellings.keys().copied().filter(|name| !names.contains_key(*name));
             let command: Vec<&str> = ["CONFIG", "GET"].into_iter().chain(hidden).collect();
-            let hidden = self.server.pairs(&command)?.into_iter();
-            names.extend(hidden.map(|(name, value)| (name, (Visibility::ByExactName, value))));
+            let hidden = self.server.query_map(&command)?.into_iter();
+            names.extend(hidden.map(|(name, value)| (name, (ConfigGetVisibility::ByExactName, value))));
         }
         Ok(names)
     }
 
     /// All directive names and aliases, across all versions.
-    fn spellings(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
-        directives(self.target).iter().flat_map(spellings).collect()
+    fn all_names_and_aliases(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
+        directives(self.target).iter().flat_map(names_and_aliases).collect()
     }
 
     /// Returns the changes that follow from the names alone, and the settings whose values can be probed.
@@ -111,45 +111,57 @@ impl SettingsLearner<'_> {
         let (mut changes, mut settings) = (FactChanges::new(), Vec::new());
         for directive in directives(self.target) {
             let Some(facts) = directive.at(self.target.versions.first) else {
-                for name in spellings(directive).into_keys() {
+                for name in names_and_aliases(directive).into_keys() {
                     if directive.backported {
                         names.remove(name);
                     } else if !names.contains_key(name) {
-                        self.report.differs(Aspect::Names, name, None::<Visibility>, None);
+                        self.report.record_if_different(
+                            Aspect::Names,
+                            name,
+                            None::<ConfigGetVisibility>,
+                            None,
+                        );
                     }
                 }
                 continue;
             };
             let lacks_feature = facts.needs.is_some_and(|feature| !self.target.build.has(feature));
-            if facts.shown == Visibility::SpecialBuilds
-                || (lacks_feature && facts.without_feature == WithoutFeature::Unknown)
-                || (facts.shown == Visibility::Never && (!rejects_unknown_names || is_statement(facts)))
+            if facts.shown == ConfigGetVisibility::SpecialBuilds
+                || (lacks_feature && facts.without_feature == MissingFeatureBehavior::Unknown)
+                || (facts.shown == ConfigGetVisibility::Never
+                    && (!rejects_unknown_names || is_statement(facts)))
             {
                 continue;
             }
             let (name, shown) = match facts.shown {
-                Visibility::ByAlias => (facts.aliases[0], Visibility::Listed),
+                ConfigGetVisibility::ByAlias => (facts.aliases[0], ConfigGetVisibility::Listed),
                 shown => (facts.name, shown),
             };
             let found = names.remove(name);
             let mut fields = FactTable::new();
             let (mut aliases, mut aliases_differ) = (Vec::new(), false);
-            for other in spellings(directive).into_keys().filter(|other| *other != name) {
+            for other in names_and_aliases(directive).into_keys().filter(|other| *other != name) {
                 let is_known = names.remove(other).is_some()
-                    || (facts.shown == Visibility::ByAlias && !rejects_unknown_names);
+                    || (facts.shown == ConfigGetVisibility::ByAlias && !rejects_unknown_names);
                 aliases.extend(is_known.then_some(other));
-                aliases_differ |= self.report.differs(Aspect::Names, other, facts.has_name(other), is_known);
+                aliases_differ |=
+                    self.report.record_if_different(Aspect::Names, other, facts.has_name(other), is_known);
             }
             if aliases_differ {
                 fields.insert("aliases".to_owned(), json!(aliases));
             }
             let found_shown = found.as_ref().map(|(shown, _)| *shown);
-            let differs = self.report.differs(Aspect::Names, name, Some(shown), found_shown);
+            let differs = self.report.record_if_different(Aspect::Names, name, Some(shown), found_shown);
             match found {
-                Some((shown, value)) if shown != Visibility::Never => {
+                Some((shown, value)) if shown != ConfigGetVisibility::Never => {
                     fields.extend(differs.then(|| ("shown".to_owned(), json!(shown))));
                     let known = Some((directive, facts));
-                    settings.push(ProbedSetting { name: name.to_owned(), value, known, fields });
+                    settings.push(ProbedSetting {
+                        name: name.to_owned(),
+                        value,
+                        catalog_entry: known,
+                        fields,
+                    });
                 }
                 // The setting was removed, or is only accepted in files.
                 found if differs => {
@@ -159,14 +171,15 @@ impl SettingsLearner<'_> {
             }
         }
         for (name, (shown, value)) in names {
-            self.report.differs(Aspect::Names, &name, None, Some(shown));
-            if shown == Visibility::Never {
+            self.report.record_if_different(Aspect::Names, &name, None, Some(shown));
+            if shown == ConfigGetVisibility::Never {
                 changes.insert(name, Some(ignored_setting()));
             } else {
-                let hidden = (shown != Visibility::Listed).then(|| ("shown".to_owned(), json!(shown)));
+                let hidden =
+                    (shown != ConfigGetVisibility::Listed).then(|| ("shown".to_owned(), json!(shown)));
                 let secret = may_hold_secret(&name).then(|| ("secret".to_owned(), true.into()));
                 let fields = hidden.into_iter().chain(secret).collect();
-                settings.push(ProbedSetting { name, value, known: None, fields });
+                settings.push(ProbedSetting { name, value, catalog_entry: None, fields });
             }
         }
         (changes, settings)
@@ -179,7 +192,7 @@ impl SettingsLearner<'_> {
         binary: &Path,
         overridden: &[&str],
     ) -> Result<(), ClientError> {
-        let ProbedSetting { name, value, known, fields } = setting;
+        let ProbedSetting { name, value, catalog_entry: known, fields } = setting;
         let facts = known.map(|(_, facts)| facts);
         if name == "tls-port" && tls_port_probe_crashes(&self.target) {
             return Ok(());
@@ -193,7 +206,7 @@ impl SettingsLearner<'_> {
         };
         let expected =
             facts.map_or((true, false), |facts| (facts.runtime && !facts.protected, facts.protected));
-        if self.report.differs(Aspect::Runtime, name, expected, (runtime, protected)) {
+        if self.report.record_if_different(Aspect::Runtime, name, expected, (runtime, protected)) {
             fields.insert("runtime".to_owned(), runtime.into());
             fields.extend((protected != expected.1).then(|| ("protected".to_owned(), protected.into())));
         }
@@ -209,7 +222,7 @@ impl SettingsLearner<'_> {
                     config_file::probe(binary, name, value)
                 }
             })?;
-            if self.report.differs(actual.aspect(), name, expected.as_ref(), Some(&actual)) {
+            if self.report.record_if_different(actual.aspect(), name, expected.as_ref(), Some(&actual)) {
                 fields.insert("kind".to_owned(), actual.to_kind_field(facts));
             }
         }
@@ -221,7 +234,9 @@ impl SettingsLearner<'_> {
         let has_default = known
             .is_none_or(|(directive, facts)| directive.default_varies.is_none() && facts.default.is_some());
         let expected = facts.and_then(|facts| facts.default);
-        if has_default && !is_overridden && self.report.differs(Aspect::Defaults, name, expected, Some(value))
+        if has_default
+            && !is_overridden
+            && self.report.record_if_different(Aspect::Defaults, name, expected, Some(value))
         {
             fields.insert("default".to_owned(), value.as_str().into());
         }
@@ -232,7 +247,7 @@ impl SettingsLearner<'_> {
 impl ProbedSetting {
     /// Adds it to the changes if it is new or differs.
     fn record(self, changes: &mut FactChanges) {
-        let ProbedSetting { name, known, fields, .. } = self;
+        let ProbedSetting { name, catalog_entry: known, fields, .. } = self;
         if known.is_none() || !fields.is_empty() {
             changes.insert(known.map_or(name, |(_, facts)| facts.name.to_owned()), Some(fields));
         }
@@ -240,19 +255,20 @@ impl ProbedSetting {
 }
 
 /// Maps each name and alias of a directive to the newest revision that uses it.
-fn spellings(directive: &'static Directive) -> BTreeMap<&'static str, &'static DirectiveFacts> {
+fn names_and_aliases(directive: &'static Directive) -> BTreeMap<&'static str, &'static DirectiveFacts> {
     let names = |facts: &'static DirectiveFacts| facts.names().map(move |name| (name, facts));
     directive.revisions.iter().flat_map(names).collect()
 }
 
 /// Whether the directive is a statement (`include`, `user`) and not a setting. These are the same in all versions.
 fn is_statement(facts: &DirectiveFacts) -> bool {
-    facts.shown == Visibility::Never && matches!(facts.kind, ValueKind::Special(_))
+    facts.shown == ConfigGetVisibility::Never && matches!(facts.kind, ValueKind::Special(_))
 }
 
 /// The fields for an obsolete setting: files may still contain it, but `CONFIG GET` never shows it.
 fn ignored_setting() -> FactTable {
-    let fields = [("kind", json!("ignored")), ("runtime", json!(false)), ("shown", json!(Visibility::Never))];
+    let fields =
+        [("kind", json!("ignored")), ("runtime", json!(false)), ("shown", json!(ConfigGetVisibility::Never))];
     fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
 }
 

@@ -22,14 +22,14 @@ pub(super) struct BlockingConnection {
 impl BlockingConnection {
     pub(super) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
         let timeouts = Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 };
-        let runtime =
-            runtime().map_err(|error| ClientError::ConnectionLost(crate::diagnostic::io_message(&error)))?;
+        let runtime = runtime()
+            .map_err(|error| ClientError::ConnectionLost(crate::diagnostic::io_error_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, timeouts))?;
         Ok(BlockingConnection { runtime, connection })
     }
 
     /// Blocks until `work` finishes or [`TIMEOUT`] passes.
-    pub(super) fn wait<T>(
+    pub(super) fn block_on<T>(
         &mut self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>,
     ) -> Result<T, ClientError> {

@@ -36,7 +36,7 @@ impl ClusterNode {
     }
 
     /// The ID of its shard's primary, which may be the node itself.
-    pub(crate) fn shard(&self) -> &str {
+    pub(crate) fn shard_primary_id(&self) -> &str {
         self.primary_id.as_deref().unwrap_or(&self.id)
     }
 }
@@ -100,8 +100,11 @@ e7d1ee [::1]:30001@31001,,tls-port=0,shard-id=69bc myself,master - 0 0 1 connect
 67ed2d :0@0 master,noaddr - 1426238316232 1426238316232 2 disconnected
 ";
         let nodes = cluster_nodes(text).unwrap();
-        assert_eq!((nodes[0].shard(), nodes[0].port, nodes[0].has_flag("slave")), ("e7d1ee", 30004, true));
-        assert_eq!((nodes[1].host.as_str(), nodes[1].shard()), ("::1", "e7d1ee"));
+        assert_eq!(
+            (nodes[0].shard_primary_id(), nodes[0].port, nodes[0].has_flag("slave")),
+            ("e7d1ee", 30004, true)
+        );
+        assert_eq!((nodes[1].host.as_str(), nodes[1].shard_primary_id()), ("::1", "e7d1ee"));
         assert_eq!(
             nodes[1].slots,
             [SlotRange { first: 0, last: 5460 }, SlotRange { first: 5462, last: 5462 }]

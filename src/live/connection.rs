@@ -68,7 +68,7 @@ impl Connection {
                     retries -= 1;
                     sleep(RETRY_DELAY).await;
                 }
-                Err(error) => return Err(Error::NoConnection(crate::diagnostic::io_message(&error))),
+                Err(error) => return Err(Error::NoConnection(crate::diagnostic::io_error_message(&error))),
             }
         };
         // Requests are written in one piece, so Nagle's algorithm would only add delay.
@@ -131,7 +131,7 @@ impl Connection {
         } else if error.is_io_error() {
             Error::ConnectionLost(error.to_string())
         } else {
-            self.unknown_server(first_bytes)
+            self.unknown_server_error(first_bytes)
         }
     }
 
@@ -145,7 +145,7 @@ impl Connection {
     }
 
     /// Reads a line and strips its line ending.
-    pub(super) async fn line(&mut self) -> Result<String, Error> {
+    pub(super) async fn read_line(&mut self) -> Result<String, Error> {
         let mut line = Vec::new();
         self.reader.read_until(b'\n', &mut line).await?;
         let line = line.strip_suffix(b"\n").ok_or_else(|| self.eof_error())?;
@@ -161,7 +161,7 @@ impl Connection {
         }
     }
 
-    pub(super) fn unknown_server(&self, line: &str) -> Error {
+    pub(super) fn unknown_server_error(&self, line: &str) -> Error {
         let start: String = self.redact_password(line).chars().take(MAX_QUOTED_CHARS).collect();
         Error::UnknownServer(format!("it says `{}`", start.trim_end()))
     }
@@ -203,7 +203,7 @@ async fn handshake(
     let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {
-        let reason = crate::diagnostic::io_message(&error);
+        let reason = crate::diagnostic::io_error_message(&error);
         tls_error(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
     })
 }
@@ -216,7 +216,8 @@ fn tls_error(error: &io::Error) -> Option<Error> {
 impl From<io::Error> for Error {
     /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
-        tls_error(&error).unwrap_or_else(|| Error::ConnectionLost(crate::diagnostic::io_message(&error)))
+        tls_error(&error)
+            .unwrap_or_else(|| Error::ConnectionLost(crate::diagnostic::io_error_message(&error)))
     }
 }
 

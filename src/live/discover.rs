@@ -15,20 +15,21 @@ use super::{
 use crate::model::hidden_directives;
 
 /// Detects the kind of server, then reads its full state.
-pub(crate) fn observe_unknown(
+pub(crate) fn detect_and_observe(
     server: &ConnectOptions,
     without_napi_ids: bool,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
-    let runtime = runtime().map_err(|error| Error::NoConnection(crate::diagnostic::io_message(&error)))?;
+    let runtime =
+        runtime().map_err(|error| Error::NoConnection(crate::diagnostic::io_error_message(&error)))?;
     let state = runtime.block_on(async {
         if server.address.protocol == Protocol::Memcached {
             let state = observe_memcached(server, without_napi_ids, timeouts).await?;
             return Ok(NodeState::Memcached(Box::new(state)));
         }
         let first = observe_server(server, &[], false, timeouts).await?;
-        if first.identity.sentinel {
-            return observe_unknown_sentinel(server, timeouts).await;
+        if first.identity.is_sentinel {
+            return observe_sentinel_without_spec(server, timeouts).await;
         }
         let hidden = hidden_directives(&first.identity.target());
         let in_cluster = first.info.get("cluster_enabled").is_some_and(|enabled| enabled == "1");
@@ -40,7 +41,7 @@ pub(crate) fn observe_unknown(
 }
 
 /// Reads a sentinel's state for all primaries that it monitors.
-pub(super) async fn observe_unknown_sentinel(
+pub(super) async fn observe_sentinel_without_spec(
     server: &ConnectOptions,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
@@ -56,14 +57,14 @@ pub(crate) fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     let mut found: Vec<Address> = Vec::new();
     let Ok(mut connection) = BlockingConnection::open(server) else { return found };
     // On an error, keep the sentinels found so far.
-    let _ = connection.wait(async |connection| {
+    let _ = connection.block_on(async |connection| {
         let reply = log_in_and_query(connection, server, &[Request::HelloSubscribers]).await?.pop();
         let count = reply.and_then(|reply| ::redis::from_redis_value::<(String, usize)>(reply.ok()?).ok());
         let Some((_, count @ 1..)) = count else { return Ok(()) };
         connection.send(&::redis::cmd("SUBSCRIBE").arg(HELLO_CHANNEL).get_packed_command()).await;
         let listen = async {
             while found.len() < count {
-                let line = connection.line().await?;
+                let line = connection.read_line().await?;
                 if let [host, port, _, _, _, _, _, _] = line.split(',').collect::<Vec<_>>()[..]
                     && let Ok(port) = port.parse()
                     && !found.iter().any(|known| known.host == host && known.port == port)

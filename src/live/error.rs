@@ -16,9 +16,9 @@ pub enum Error {
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
     NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and none is known")]
-    NeedsLogin,
+    NoAuth,
     #[error("it refuses the login: {0}")]
-    WrongLogin(String),
+    WrongPass(String),
     /// `BUSY`, `LOADING` or `MASTERDOWN`.
     #[error("it cannot answer now: {0}")]
     Busy(String),
@@ -26,7 +26,7 @@ pub enum Error {
     #[error("it refuses the connection: {0}")]
     ConnectionRejected(String),
     #[error("the user lacks a permission: {0}")]
-    Forbidden(String),
+    NoPerm(String),
     #[error("another kind of server answered: {0}")]
     UnknownServer(String),
     #[error("it cannot be compared: {0}")]
@@ -69,9 +69,9 @@ impl Error {
             | Error::Tls(_)
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
-            Error::NeedsLogin | Error::WrongLogin(_) => ErrorKind::WrongPassword,
+            Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,
             Error::Busy(_) | Error::ConnectionRejected(_) => ErrorKind::Occupied,
-            Error::Forbidden(_) => ErrorKind::Forbidden,
+            Error::NoPerm(_) => ErrorKind::Forbidden,
             Error::UnknownServer(_) => ErrorKind::UnknownServer,
             Error::Unsupported(_) => ErrorKind::Unsupported,
         }
@@ -80,9 +80,9 @@ impl Error {
     /// The name of the server's error, if `explain` has a page for it.
     pub fn code(&self) -> Option<&'static str> {
         match self {
-            Error::NeedsLogin => Some("NOAUTH"),
+            Error::NoAuth => Some("NOAUTH"),
             Error::ConnectionRejected(message) if !message.starts_with("DENIED") => Some("max-clients"),
-            Error::WrongLogin(message) | Error::Busy(message) | Error::Forbidden(message) => {
+            Error::WrongPass(message) | Error::Busy(message) | Error::NoPerm(message) => {
                 errors::find(message).map(|(name, _)| name)
             }
             _ => None,
@@ -91,18 +91,18 @@ impl Error {
 
     /// A message suffix that points to the error's `explain` page; empty if it has none.
     pub(crate) fn explain_hint(&self) -> String {
-        self.code().map(errors::see_page).unwrap_or_default()
+        self.code().map(errors::explain_hint).unwrap_or_default()
     }
 
     /// Classifies an error reply by its code, which is its first word.
     pub(super) fn from_reply(code: &str, message: &str) -> Option<Self> {
         let reply = format!("{code} {message}");
         match code {
-            "NOAUTH" => Some(Error::NeedsLogin),
-            "WRONGPASS" => Some(Error::WrongLogin(reply)),
+            "NOAUTH" => Some(Error::NoAuth),
+            "WRONGPASS" => Some(Error::WrongPass(reply)),
             "BUSY" | "LOADING" | "MASTERDOWN" => Some(Error::Busy(reply)),
             "DENIED" => Some(Error::ConnectionRejected(reply)),
-            "NOPERM" => Some(Error::Forbidden(reply)),
+            "NOPERM" => Some(Error::NoPerm(reply)),
             _ if message.contains("max number of clients") => Some(Error::ConnectionRejected(reply)),
             _ => None,
         }

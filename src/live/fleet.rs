@@ -10,7 +10,7 @@ use super::blocking::runtime;
 use super::connection::Timeouts;
 use super::memcached::{MemcachedState, observe_memcached};
 use super::query::ConnectOptions;
-use super::route::Route;
+use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{InfoFields, ServerState, observe_server};
 use super::tls::{PeerCertificate, TlsClient, TlsSettings};
@@ -33,7 +33,7 @@ pub enum NodeState {
 
 impl NodeState {
     /// The fields of `INFO`, or memcached's `stats`.
-    pub fn fields(&self) -> Option<&InfoFields> {
+    pub fn info_fields(&self) -> Option<&InfoFields> {
         match self {
             NodeState::Server(state) => Some(&state.info),
             NodeState::Sentinel(state) => Some(&state.info),
@@ -60,15 +60,15 @@ pub struct FleetAccess<'a> {
     /// locally.
     pub tls: TlsSettings,
     /// The same settings as arguments for redis-cli and valkey-cli.
-    pub tls_options: Vec<String>,
+    pub tls_cli_args: Vec<String>,
     /// Address overrides for tunnels and NAT, keyed by the address in the spec, such as `10.0.1.11:6379`.
-    pub via: BTreeMap<String, Address>,
+    pub address_overrides: BTreeMap<String, Address>,
     /// The user guarantees that no memcached runs with `-N`; see [`observe_memcached`].
     pub without_napi_ids: bool,
     /// Resolves the spec's secret references.
     pub secrets: &'a dyn SecretSource,
     /// Reads a local file.
-    pub read: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
+    pub read_file: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
     pub timeouts: Timeouts,
     /// How many servers are queried at a time.
     pub concurrency: usize,
@@ -115,10 +115,10 @@ pub(crate) fn connect_options(
         if let AnyNode::Memcached(_, node) = node {
             require_ascii_protocol(node)?;
         }
-        let route = Route::new(model, node, access);
+        let route = ConnectionDetails::new(model, node, access);
         Ok(ConnectOptions {
             address: route.connect_address(),
-            login: route.login.as_ref().and_then(|source| source.login(access)),
+            login: route.login.as_ref().and_then(|source| source.resolve_credentials(access)),
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
             renamed_commands: renamed_commands(node.setting("rename-command")),
@@ -162,8 +162,10 @@ async fn observe_node(
             Ok(NodeState::Server(Box::new(state)))
         }
         AnyNode::Sentinel(sentinel_set, _) => {
-            let names: Vec<String> =
-                model.watches(sentinel_set).map(|(_, _, monitor)| monitor.master_name.clone()).collect();
+            let names: Vec<String> = model
+                .monitored_deployments(sentinel_set)
+                .map(|(_, _, monitor)| monitor.master_name.clone())
+                .collect();
             Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
         AnyNode::Memcached(..) => {
@@ -177,7 +179,7 @@ fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
     if node.overrides.get("enable-sasl").is_some() {
         return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
     }
-    match node.overrides.get("protocol").and_then(|option| option.text()) {
+    match node.overrides.get("protocol").and_then(|option| option.first_arg()) {
         Some("binary") => Err(Error::Unsupported("it only speaks the binary protocol".to_owned())),
         _ => Ok(()),
     }
@@ -193,17 +195,17 @@ pub(crate) fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
 /// The options that make redis-cli and valkey-cli connect to a node as we do.
 pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<String> {
     let Some(files) = declared_tls(node) else { return Vec::new() };
-    let from_cli = &access.tls_options;
+    let from_cli = &access.tls_cli_args;
     let mut options = vec!["--tls".to_owned()];
     options.extend(from_cli.iter().cloned());
     let is_given = |option: &str| from_cli.iter().any(|arg| arg == option);
     let use_server_certificate = !is_given("--cert");
     for (option, path, is_wanted) in [
-        ("--cacert", files.authorities, !is_given("--cacert")),
+        ("--cacert", files.ca_cert_file, !is_given("--cacert")),
         ("--cert", files.certificate, use_server_certificate),
         ("--key", files.key, use_server_certificate),
     ] {
-        let path = path.filter(|path| is_wanted && (access.read)(Path::new(path)).is_some());
+        let path = path.filter(|path| is_wanted && (access.read_file)(Path::new(path)).is_some());
         options.extend(path.into_iter().flat_map(|path| [option.to_owned(), path.to_owned()]));
     }
     options
@@ -248,7 +250,7 @@ impl TlsClients {
 #[derive(Clone, Copy)]
 struct DeclaredTls<'m> {
     server_name: Option<&'m str>,
-    authorities: Option<&'m str>,
+    ca_cert_file: Option<&'m str>,
     certificate: Option<&'m str>,
     key: Option<&'m str>,
 }
@@ -260,17 +262,17 @@ impl<'m> DeclaredTls<'m> {
         }
         DeclaredTls {
             server_name: text(spec.server_name.as_ref()),
-            authorities: text(spec.ca_cert_file.as_ref()),
+            ca_cert_file: text(spec.ca_cert_file.as_ref()),
             certificate: text(spec.cert_file.as_ref()),
             key: text(spec.key_file.as_ref()),
         }
     }
 
     fn from_memcached(node: &'m Node) -> Option<Self> {
-        let value = |name| node.overrides.get(name).and_then(|option| option.text());
+        let value = |name| node.overrides.get(name).and_then(|option| option.first_arg());
         node.overrides.get("enable-ssl").map(|_| DeclaredTls {
             server_name: None,
-            authorities: value("ssl_ca_cert"),
+            ca_cert_file: value("ssl_ca_cert"),
             certificate: value("ssl_chain_cert"),
             key: value("ssl_key"),
         })
@@ -288,13 +290,13 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
 /// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
 fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSettings {
     let from_cli = &access.tls;
-    let read = |path: Option<&str>| path.and_then(|path| (access.read)(Path::new(path)));
+    let read = |path: Option<&str>| path.and_then(|path| (access.read_file)(Path::new(path)));
     let use_server_certificate = from_cli.certificate.is_none();
     TlsSettings {
-        ca_certs: from_cli.ca_certs.clone().or_else(|| read(spec.authorities)),
+        ca_certs: from_cli.ca_certs.clone().or_else(|| read(spec.ca_cert_file)),
         certificate: from_cli.certificate.clone().or_else(|| read(spec.certificate)),
         key: if use_server_certificate { read(spec.key) } else { from_cli.key.clone() },
-        name: from_cli.name.clone().or_else(|| spec.server_name.map(str::to_owned)),
+        server_name: from_cli.server_name.clone().or_else(|| spec.server_name.map(str::to_owned)),
         ..from_cli.clone()
     }
 }

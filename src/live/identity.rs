@@ -12,7 +12,7 @@ pub struct Identity {
     pub version: Version,
     /// The name and version of a fork, such as `redict 7.3.6`.
     pub fork: Option<String>,
-    pub sentinel: bool,
+    pub is_sentinel: bool,
 }
 
 impl Identity {
@@ -34,14 +34,14 @@ impl Identity {
             engine,
             version: final_release(reported.parse().ok()?),
             fork: field("redict_version").map(|version| format!("redict {version}")),
-            sentinel: mode == Some("sentinel"),
+            is_sentinel: mode == Some("sentinel"),
         })
     }
 }
 
 impl std::fmt::Display for Identity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let kind = if self.sentinel { " (Sentinel)" } else { "" };
+        let kind = if self.is_sentinel { " (Sentinel)" } else { "" };
         match &self.fork {
             Some(fork) => write!(f, "{fork}{kind}"),
             None => write!(f, "{} {}{kind}", self.engine, self.version),
@@ -73,7 +73,7 @@ mod tests {
             identity(&[("redis_version", "7.2.4"), ("valkey_version", "8.1.1"), ("server_mode", "sentinel")])
                 .unwrap();
         assert_eq!((valkey.engine, valkey.version), (Engine::Valkey, Version::new(8, 1, 1)));
-        assert!(valkey.sentinel);
+        assert!(valkey.is_sentinel);
         let redict = identity(&[("redis_version", "7.2.4"), ("redict_version", "7.3.6")]).unwrap();
         assert_eq!((redict.engine, redict.fork.as_deref()), (Engine::Redis, Some("redict 7.3.6")));
         assert_eq!(identity(&[("server_mode", "standalone")]), None);

@@ -27,13 +27,13 @@ const MAX_NAME_CHARS: usize = 80;
 #[derive(Debug, Clone, Default)]
 pub struct SampledKey {
     /// The hash of its whole name.
-    pub id: u64,
+    pub name_hash: u64,
     /// Truncated, and set only in the first sample.
     pub name: String,
     /// From `MEMORY USAGE`.
     pub bytes: f64,
     /// `OBJECT IDLETIME` in seconds, or under an LFU eviction policy, the logarithmic `OBJECT FREQ` counter.
-    pub usage: f64,
+    pub idle_time_or_frequency: f64,
     /// Seconds until it expires.
     pub ttl: Option<f64>,
     pub type_and_encoding: Option<(String, String)>,
@@ -45,7 +45,7 @@ pub struct KeySample {
     pub taken_at: Instant,
     pub keys: Vec<SampledKey>,
     /// The scan position at which sampling stopped; `u64::MAX` for a complete scan.
-    pub end: u64,
+    pub end_position: u64,
 }
 
 /// Samples the keys of a server. With `previous`, scans the same cursor range again.
@@ -58,7 +58,7 @@ pub async fn sample(
     let mut session = Session::open(server, timeouts).await?;
     let is_lfu = state.info.get("maxmemory_policy").is_some_and(|policy| policy.ends_with("lfu"));
     let by_slot = state.cluster_info.is_some() && state.identity.version >= Version::new(7, 4, 0);
-    let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end: 0 };
+    let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end_position: 0 };
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
     loop {
         let is_near_end =
@@ -66,7 +66,7 @@ pub async fn sample(
         let scan = format!("SCAN {cursor} COUNT {}", if is_near_end { FINAL_BATCH_SIZE } else { BATCH_SIZE });
         let (next, mut names): (u64, Vec<Vec<u8>>) = session.query_one(&scan).await?;
         names.truncate(SAMPLE_SIZE);
-        names.retain(|name| seen.insert(id(name)));
+        names.retain(|name| seen.insert(hash_key_name(name)));
         let mut keys = session
             .describe(&names, is_lfu, previous.is_none() && sample.keys.len() < KEYS_WITH_ENCODING)
             .await?;
@@ -74,14 +74,14 @@ pub async fn sample(
             key.name = String::new();
         }
         sample.keys.append(&mut keys);
-        (cursor, sample.end) = (next, scan_position(next, by_slot));
+        (cursor, sample.end_position) = (next, scan_position(next, by_slot));
         let elapsed = sample.taken_at.elapsed();
         match previous {
             None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > timeouts.reply / 2 => {
                 return Ok(sample);
             }
-            Some(previous) if sample.end >= previous.end => {
-                return Ok(KeySample { end: previous.end, ..sample });
+            Some(previous) if sample.end_position >= previous.end_position => {
+                return Ok(KeySample { end_position: previous.end_position, ..sample });
             }
             Some(_) if seen.len() > MAX_RESCAN_KEYS || elapsed > timeouts.reply * 2 => {
                 return Err(Error::Unsupported("the sample grew too large or took too long".to_owned()));
@@ -102,7 +102,7 @@ fn scan_position(cursor: u64, by_slot: bool) -> u64 {
     }
 }
 
-fn id(name: &[u8]) -> u64 {
+fn hash_key_name(name: &[u8]) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(name)
 }
 
@@ -171,9 +171,9 @@ impl<'s> Session<'s> {
             };
             let (usage, bytes, ttl) = (number(0)?, number(1)?, number(2));
             Some(SampledKey {
-                id: id(name),
+                name_hash: hash_key_name(name),
                 name: display_name(name),
-                usage,
+                idle_time_or_frequency: usage,
                 bytes,
                 ttl,
                 type_and_encoding: text(3).zip(text(4)),
@@ -216,10 +216,10 @@ fn command_error(command_line: &str, error: &RequestError) -> Error {
         RequestError::ErrorReply(message)
             if message.starts_with("NOPERM") && message.contains("to access") =>
         {
-            Error::Forbidden("`~*`".to_owned())
+            Error::NoPerm("`~*`".to_owned())
         }
         RequestError::ErrorReply(message) if message.starts_with("NOPERM") => {
-            Error::Forbidden(format!("`+{}`", name.join("|").to_lowercase()))
+            Error::NoPerm(format!("`+{}`", name.join("|").to_lowercase()))
         }
         _ => Error::Unsupported(format!("{}: {error}", name.join(" "))),
     }

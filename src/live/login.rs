@@ -42,7 +42,7 @@ impl LoginSource {
     }
 
     /// Resolves the password; `None` if it is unavailable.
-    pub(super) fn login(&self, access: &FleetAccess<'_>) -> Option<Credentials> {
+    pub(super) fn resolve_credentials(&self, access: &FleetAccess<'_>) -> Option<Credentials> {
         let password = match &self.password {
             PasswordSource::Override => access.login.as_ref()?.password.clone()?,
             PasswordSource::Spec(reference) => Sensitive(access.secrets.get(reference)?.0),
@@ -79,7 +79,11 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
 /// choose between the observer and the default user.
-fn sentinel_login(sentinel_set: &SentinelSet, sentinel: &Sentinel, access: &FleetAccess<'_>) -> Option<LoginSource> {
+fn sentinel_login(
+    sentinel_set: &SentinelSet,
+    sentinel: &Sentinel,
+    access: &FleetAccess<'_>,
+) -> Option<LoginSource> {
     let from_cli = access.login.as_ref();
     if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.password.is_some())
     {

@@ -48,7 +48,10 @@ pub(crate) async fn observe_memcached(
 }
 
 /// Reads `stats` and `stats slabs`.
-pub(super) async fn counters(server: &ConnectOptions, timeouts: Timeouts) -> Result<MemcachedState, Error> {
+pub(super) async fn read_counters(
+    server: &ConnectOptions,
+    timeouts: Timeouts,
+) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, timeouts).await?;
     let requests = async {
         connection.send(b"version\r\nstats\r\nstats slabs\r\n").await;
@@ -70,16 +73,16 @@ impl MemcachedClient {
 
     /// Sends a command that has a one-line reply.
     pub fn command(&mut self, line: &str) -> Result<String, ClientError> {
-        let reply = self.0.wait(async |connection| {
+        let reply = self.0.block_on(async |connection| {
             connection.send(format!("{line}\r\n").as_bytes()).await;
-            connection.line().await
+            connection.read_line().await
         })?;
         let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| reply.starts_with(word));
         if is_error { Err(ClientError::Rejected(reply)) } else { Ok(reply) }
     }
 
     pub fn identity(&mut self) -> Result<Identity, ClientError> {
-        self.0.wait(async |connection| {
+        self.0.block_on(async |connection| {
             connection.send(b"version\r\n").await;
             identity(connection).await
         })
@@ -93,16 +96,16 @@ impl MemcachedClient {
         if started_with_napi_ids && self.identity()?.version < SETTINGS_SAFE_SINCE {
             return Ok(None);
         }
-        self.0.wait(settings).map(Some)
+        self.0.block_on(settings).map(Some)
     }
 }
 
 /// Reads the reply to `version`.
 async fn identity(connection: &mut Connection) -> Result<Identity, Error> {
-    let line = connection.line().await?;
+    let line = connection.read_line().await?;
     let version = line.strip_prefix("VERSION ").and_then(|version| version.parse().ok());
     let version = version.ok_or_else(|| classify_error(connection, &line))?;
-    Ok(Identity { engine: Engine::Memcached, version, fork: None, sentinel: false })
+    Ok(Identity { engine: Engine::Memcached, version, fork: None, is_sentinel: false })
 }
 
 async fn settings(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
@@ -114,7 +117,7 @@ async fn settings(connection: &mut Connection) -> Result<BTreeMap<String, String
 async fn stat_lines(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
     let mut stat_lines = BTreeMap::new();
     loop {
-        let line = connection.line().await?;
+        let line = connection.read_line().await?;
         if line == "END" {
             return Ok(stat_lines);
         }
@@ -127,12 +130,12 @@ async fn stat_lines(connection: &mut Connection) -> Result<BTreeMap<String, Stri
 /// Classifies an unexpected line.
 fn classify_error(connection: &Connection, line: &str) -> Error {
     if line.starts_with("CLIENT_ERROR unauthenticated") {
-        Error::NeedsLogin
+        Error::NoAuth
     } else if line.contains("Too many open connections") {
         Error::ConnectionRejected(line.to_owned())
     } else if line.starts_with("SERVER_ERROR") {
         Error::Busy(line.to_owned())
     } else {
-        connection.unknown_server(line)
+        connection.unknown_server_error(line)
     }
 }

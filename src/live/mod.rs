@@ -28,7 +28,7 @@ use std::time::Duration;
 
 pub use cluster_nodes::{ClusterNode, cluster_nodes};
 pub use connection::Timeouts;
-pub(crate) use discover::{discover_sentinels, observe_unknown, reported_peers};
+pub(crate) use discover::{detect_and_observe, discover_sentinels, reported_peers};
 pub use error::{Error, ErrorKind};
 pub use fleet::{FleetAccess, LoginOverride, NodeState, observe};
 pub(crate) use fleet::{connect_options, declared_address, renamed_commands, run_concurrently};
@@ -41,7 +41,7 @@ pub(crate) use query::RequestError;
 pub use query::{ConnectOptions, Credentials};
 pub use reading::{Reading, read};
 pub use request::Request;
-pub use route::Route;
+pub use route::ConnectionDetails;
 pub(crate) use sentinel::{PrimaryPeers, SentinelState, observe_sentinel};
 pub(crate) use server_state::{InfoFields, LiveSettings};
 pub use server_state::{ServerState, observe_server};

@@ -61,18 +61,18 @@ impl Replies {
         from_redis_value(reply).map_err(|_| RequestError::Malformed)
     }
 
-    pub(super) fn text(&mut self) -> Result<String, RequestError> {
+    pub(super) fn next_text(&mut self) -> Result<String, RequestError> {
         self.next::<Vec<u8>>().map(|text| String::from_utf8_lossy(&text).into_owned())
     }
 
     /// Parses the next reply as `name:value` lines.
-    pub(super) fn fields(&mut self) -> Result<BTreeMap<String, String>, RequestError> {
-        self.text().map(|text| fields(&text))
+    pub(super) fn next_info_fields(&mut self) -> Result<BTreeMap<String, String>, RequestError> {
+        self.next_text().map(|text| parse_info_fields(&text))
     }
 }
 
 /// Parses the `name:value` lines of `INFO` or `CLUSTER INFO`.
-pub(super) fn fields(text: &str) -> BTreeMap<String, String> {
+pub(super) fn parse_info_fields(text: &str) -> BTreeMap<String, String> {
     let pairs = text.lines().filter_map(|line| line.split_once(':'));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
@@ -110,7 +110,7 @@ pub(super) async fn log_in_and_query(
             // The server requires no password. Continue: `drift` reports this when it compares the ACL users.
             Err(RequestError::ErrorReply(message)) if message.contains("without any password configured") => {
             }
-            Err(error) => return Err(Error::WrongLogin(error.to_string())),
+            Err(error) => return Err(Error::WrongPass(error.to_string())),
             Ok(_) => {}
         }
     }
@@ -129,7 +129,7 @@ pub(super) fn classify_reply(
     let message = connection.redact_password(error.details().unwrap_or_default());
     match Error::from_reply(error.code(), &message) {
         // A missing permission affects only this request.
-        Some(error) if !matches!(error, Error::Forbidden(_)) => Err(error),
+        Some(error) if !matches!(error, Error::NoPerm(_)) => Err(error),
         _ => Ok(Err(RequestError::ErrorReply(format!("{} {message}", error.code()).trim_end().to_owned()))),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::discover::observe_unknown_sentinel;
+use super::discover::observe_sentinel_without_spec;
 use super::query::{ConnectOptions, RequestError, query};
 use super::server_state::identify;
 use super::{Error, LiveSettings, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
@@ -23,18 +23,18 @@ impl From<NodeState> for Reading {
 /// Reads the counters and settings of any kind of server.
 pub async fn read(server: &ConnectOptions, timeouts: Timeouts) -> Result<Reading, Error> {
     if server.address.protocol == Protocol::Memcached {
-        return Ok(NodeState::Memcached(Box::new(memcached::counters(server, timeouts).await?)).into());
+        return Ok(NodeState::Memcached(Box::new(memcached::read_counters(server, timeouts).await?)).into());
     }
-    let mut replies = query(server, &[Request::Statistics, Request::Settings], timeouts).await?;
+    let mut replies = query(server, &[Request::InfoAll, Request::ConfigGetAll], timeouts).await?;
     let taken_at = Instant::now();
-    let (identity, info) = identify(replies.fields())?;
-    if identity.sentinel {
-        return Ok(observe_unknown_sentinel(server, timeouts).await?.into());
+    let (identity, info) = identify(replies.next_info_fields())?;
+    if identity.is_sentinel {
+        return Ok(observe_sentinel_without_spec(server, timeouts).await?.into());
     }
     let (mut cluster_nodes, mut cluster_info) = (None, None);
     if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
         let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
-        (cluster_nodes, cluster_info) = (Some(cluster.text()), Some(cluster.fields()));
+        (cluster_nodes, cluster_info) = (Some(cluster.next_text()), Some(cluster.next_info_fields()));
     }
     let (settings, users) = (replies.next().map(LiveSettings), Err(RequestError::NotRequested));
     let state = ServerState {

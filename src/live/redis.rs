@@ -6,7 +6,7 @@ use ::redis::{Cmd, Pipeline, Value};
 
 use super::blocking::BlockingConnection;
 pub use super::query::Credentials;
-use super::query::{ConnectOptions, fields, log_in_and_query};
+use super::query::{ConnectOptions, log_in_and_query, parse_info_fields};
 use super::{Address, ClientError, Error, Identity};
 
 pub struct RedisClient(BlockingConnection);
@@ -15,7 +15,7 @@ impl RedisClient {
     pub fn connect(address: &Address, login: Option<&Credentials>) -> Result<Self, ClientError> {
         let server = ConnectOptions { login: login.cloned(), ..ConnectOptions::new(address) };
         let mut connection = BlockingConnection::open(&server)?;
-        connection.wait(async |connection| log_in_and_query(connection, &server, &[]).await)?;
+        connection.block_on(async |connection| log_in_and_query(connection, &server, &[]).await)?;
         Ok(RedisClient(connection))
     }
 
@@ -26,9 +26,9 @@ impl RedisClient {
         }
         let mut commands = Pipeline::new();
         commands.add_command(command);
-        let reply = self
-            .0
-            .wait(async |connection| connection.query(&commands).await.pop().unwrap_or(Err(Error::Timeout)));
+        let reply = self.0.block_on(async |connection| {
+            connection.query(&commands).await.pop().unwrap_or(Err(Error::Timeout))
+        });
         match reply? {
             Value::ServerError(error) => {
                 let message = error.details().unwrap_or_default();
@@ -43,18 +43,18 @@ impl RedisClient {
     }
 
     /// Runs a command and flattens its reply into strings.
-    pub fn strings<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, ClientError> {
+    pub fn query_strings<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, ClientError> {
         let mut texts = Vec::new();
         flatten(self.command(arguments)?, &mut texts);
         Ok(texts)
     }
 
     /// Runs a command whose reply alternates names and values.
-    pub fn pairs<A: AsRef<[u8]>>(
+    pub fn query_map<A: AsRef<[u8]>>(
         &mut self,
         arguments: &[A],
     ) -> Result<BTreeMap<String, String>, ClientError> {
-        let mut texts = self.strings(arguments)?.into_iter();
+        let mut texts = self.query_strings(arguments)?.into_iter();
         let mut pairs = BTreeMap::new();
         while let Some(name) = texts.next() {
             pairs.insert(name, texts.next().ok_or(ClientError::Malformed("a command that returns pairs"))?);
@@ -64,7 +64,7 @@ impl RedisClient {
 
     /// All fields of INFO.
     pub fn info(&mut self) -> Result<BTreeMap<String, String>, ClientError> {
-        Ok(fields(&self.strings(&["INFO"])?.concat()))
+        Ok(parse_info_fields(&self.query_strings(&["INFO"])?.concat()))
     }
 
     pub fn identity(&mut self) -> Result<Identity, ClientError> {
@@ -72,8 +72,8 @@ impl RedisClient {
     }
 
     /// The rows of `CONFIG GET` for a pattern, by name.
-    pub fn config(&mut self, pattern: &str) -> Result<BTreeMap<String, String>, ClientError> {
-        self.pairs(&["CONFIG", "GET", pattern])
+    pub fn config_get(&mut self, pattern: &str) -> Result<BTreeMap<String, String>, ClientError> {
+        self.query_map(&["CONFIG", "GET", pattern])
     }
 }
 

@@ -9,19 +9,19 @@ pub(super) const HELLO_CHANNEL: &str = "__sentinel__:hello";
 pub enum Request {
     Info,
     /// INFO including command statistics.
-    Statistics,
-    Settings,
+    InfoAll,
+    ConfigGetAll,
     /// A hidden setting, which `CONFIG GET *` omits.
-    Setting(&'static str),
-    Users,
+    ConfigGet(&'static str),
+    AclList,
     ClusterNodes,
     ClusterInfo,
-    Masters,
+    SentinelMasters,
     ReplicasOf(String),
     SentinelsOf(String),
     /// Whether enough sentinels are reachable for a failover.
-    Quorum(String),
-    SentinelSettings,
+    CheckQuorum(String),
+    SentinelConfigGetAll,
     /// How many sentinels subscribe to a server's hello channel.
     HelloSubscribers,
 }
@@ -34,18 +34,18 @@ impl Request {
             |subcommand: &'static str, name| vec!["SENTINEL".into(), subcommand.into(), Cow::Borrowed(name)];
         match self {
             Request::Info => fixed(&["INFO"]),
-            Request::Statistics => fixed(&["INFO", "all"]),
-            Request::Settings => fixed(&["CONFIG", "GET", "*"]),
-            Request::Setting(name) => vec!["CONFIG".into(), "GET".into(), Cow::Borrowed(name)],
-            Request::Users => fixed(&["ACL", "LIST"]),
+            Request::InfoAll => fixed(&["INFO", "all"]),
+            Request::ConfigGetAll => fixed(&["CONFIG", "GET", "*"]),
+            Request::ConfigGet(name) => vec!["CONFIG".into(), "GET".into(), Cow::Borrowed(name)],
+            Request::AclList => fixed(&["ACL", "LIST"]),
             Request::ClusterNodes => fixed(&["CLUSTER", "NODES"]),
             Request::ClusterInfo => fixed(&["CLUSTER", "INFO"]),
-            Request::Masters => fixed(&["SENTINEL", "MASTERS"]),
+            Request::SentinelMasters => fixed(&["SENTINEL", "MASTERS"]),
             Request::ReplicasOf(name) => sentinel("SLAVES", name),
             Request::SentinelsOf(name) => sentinel("SENTINELS", name),
-            Request::Quorum(name) => sentinel("CKQUORUM", name),
+            Request::CheckQuorum(name) => sentinel("CKQUORUM", name),
             Request::HelloSubscribers => fixed(&["PUBSUB", "NUMSUB", HELLO_CHANNEL]),
-            Request::SentinelSettings => fixed(&["SENTINEL", "CONFIG", "GET", "*"]),
+            Request::SentinelConfigGetAll => fixed(&["SENTINEL", "CONFIG", "GET", "*"]),
         }
     }
 }

@@ -7,26 +7,31 @@ use crate::model::{AnyNode, Model};
 
 /// A node's connection details without secrets, for use in reports and suggested commands.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Route {
+pub struct ConnectionDetails {
     /// The address in the spec.
     pub address: Address,
     /// The `--via` override.
-    pub via: Option<Address>,
+    pub address_override: Option<Address>,
     pub login: Option<LoginSource>,
     /// The options that make redis-cli and valkey-cli use TLS as we do.
-    pub tls_options: Vec<String>,
+    pub tls_cli_args: Vec<String>,
 }
 
-impl Route {
+impl ConnectionDetails {
     pub fn new(model: &Model, node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Self {
         let address = declared_address(model, node);
-        let via = access.via.get(&address.to_string()).cloned();
-        Route { address, via, login: login(node, access), tls_options: tls_options(node, access) }
+        let via = access.address_overrides.get(&address.to_string()).cloned();
+        ConnectionDetails {
+            address,
+            address_override: via,
+            login: login(node, access),
+            tls_cli_args: tls_options(node, access),
+        }
     }
 
     /// The address to connect to. The protocol always comes from the spec.
     pub(crate) fn connect_address(&self) -> Address {
-        let address = self.via.as_ref().unwrap_or(&self.address);
+        let address = self.address_override.as_ref().unwrap_or(&self.address);
         Address { protocol: self.address.protocol, ..address.clone() }
     }
 }

@@ -31,12 +31,13 @@ pub(crate) fn nodes_with_sentinels<'m>(
     model: &'m Model,
     selectors: &[String],
 ) -> Result<Vec<AnyNode<'m>>, String> {
-    let sentinel_sets = model
-        .sentinels
-        .iter()
-        .filter(|sentinel_set| model.watches(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name)));
-    let selectors: Vec<String> =
-        sentinel_sets.map(|sentinel_set| SentinelSet::dir_name(&sentinel_set.name)).chain(selectors.to_vec()).collect();
+    let sentinel_sets = model.sentinels.iter().filter(|sentinel_set| {
+        model.monitored_deployments(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name))
+    });
+    let selectors: Vec<String> = sentinel_sets
+        .map(|sentinel_set| SentinelSet::dir_name(&sentinel_set.name))
+        .chain(selectors.to_vec())
+        .collect();
     nodes(model, &selectors)
 }
 

@@ -34,7 +34,7 @@ pub struct PrimaryPeers {
     /// The other sentinels: `SENTINEL SENTINELS`.
     pub sentinels: Result<Vec<InfoFields>, RequestError>,
     /// `SENTINEL CKQUORUM`, which replies with a `NOQUORUM` error if a failover is impossible.
-    pub quorum: Result<String, RequestError>,
+    pub quorum_check: Result<String, RequestError>,
 }
 
 /// Reads the state that `drift` compares. `names` are the primaries that it should monitor.
@@ -43,16 +43,17 @@ pub(crate) async fn observe_sentinel(
     names: &[String],
     timeouts: Timeouts,
 ) -> Result<SentinelState, Error> {
-    let mut requests = vec![Request::Info, Request::Masters, Request::SentinelSettings, Request::Users];
+    let mut requests =
+        vec![Request::Info, Request::SentinelMasters, Request::SentinelConfigGetAll, Request::AclList];
     for name in names {
         requests.extend([
             Request::ReplicasOf(name.clone()),
             Request::SentinelsOf(name.clone()),
-            Request::Quorum(name.clone()),
+            Request::CheckQuorum(name.clone()),
         ]);
     }
     let mut replies = query(server, &requests, timeouts).await?;
-    let (identity, info) = identify(replies.fields())?;
+    let (identity, info) = identify(replies.next_info_fields())?;
     let monitored = replies.next::<Vec<InfoFields>>();
     let by_name = |fields: InfoFields| Some((fields.get("name")?.clone(), fields));
     let monitored = monitored.map(|list| list.into_iter().filter_map(by_name).collect());
@@ -61,18 +62,13 @@ pub(crate) async fn observe_sentinel(
     let peers = names
         .iter()
         .map(|name| {
-            let primary_peers =
-                PrimaryPeers { replicas: replies.next(), sentinels: replies.next(), quorum: replies.next() };
+            let primary_peers = PrimaryPeers {
+                replicas: replies.next(),
+                sentinels: replies.next(),
+                quorum_check: replies.next(),
+            };
             (name.clone(), primary_peers)
         })
         .collect();
-    Ok(SentinelState {
-        identity,
-        info,
-        monitored,
-        peers,
-        settings,
-        users,
-        certificate: replies.certificate,
-    })
+    Ok(SentinelState { identity, info, monitored, peers, settings, users, certificate: replies.certificate })
 }

@@ -63,13 +63,13 @@ pub async fn observe_server(
     in_cluster: bool,
     timeouts: Timeouts,
 ) -> Result<ServerState, Error> {
-    let mut requests = vec![Request::Info, Request::Users, Request::Settings];
-    requests.extend(hidden.iter().copied().map(Request::Setting));
+    let mut requests = vec![Request::Info, Request::AclList, Request::ConfigGetAll];
+    requests.extend(hidden.iter().copied().map(Request::ConfigGet));
     if in_cluster {
         requests.extend([Request::ClusterNodes, Request::ClusterInfo]);
     }
     let mut replies = query(server, &requests, timeouts).await?;
-    let (identity, info) = identify(replies.fields())?;
+    let (identity, info) = identify(replies.next_info_fields())?;
     let users = replies.next().map(Sensitive);
     let mut settings = replies.next().map(LiveSettings);
     for _ in hidden {
@@ -78,8 +78,8 @@ pub async fn observe_server(
             settings.0.extend(more);
         }
     }
-    let cluster_nodes = in_cluster.then(|| replies.text());
-    let cluster_info = in_cluster.then(|| replies.fields());
+    let cluster_nodes = in_cluster.then(|| replies.next_text());
+    let cluster_info = in_cluster.then(|| replies.next_info_fields());
     Ok(ServerState {
         identity,
         info,
@@ -99,7 +99,7 @@ pub(super) fn identify(info: Result<InfoFields, RequestError>) -> Result<(Identi
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
         Err(RequestError::ErrorReply(message)) if message.starts_with("NOPERM") => {
-            Err(Error::Forbidden(message))
+            Err(Error::NoPerm(message))
         }
         Err(error) => Err(Error::UnknownServer(format!("INFO: {error}"))),
     }

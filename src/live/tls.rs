@@ -21,7 +21,7 @@ pub struct TlsSettings {
     pub certificate: Option<Vec<u8>>,
     pub key: Option<Vec<u8>>,
     /// The name for SNI and verification; `None` uses the host's address.
-    pub name: Option<String>,
+    pub server_name: Option<String>,
     /// Skips host name verification, but still requires a trusted CA.
     pub skip_name_check: bool,
     /// Skips certificate verification.
@@ -31,7 +31,7 @@ pub struct TlsSettings {
 impl fmt::Debug for TlsSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TlsSettings")
-            .field("name", &self.name)
+            .field("name", &self.server_name)
             .field("insecure", &self.insecure)
             .finish_non_exhaustive()
     }
@@ -61,7 +61,7 @@ impl TlsClient {
         };
         let verifier = Verifier {
             provider: Arc::clone(&provider),
-            authorities,
+            webpki: authorities,
             skip_name_check: settings.skip_name_check,
         };
         let builder = ClientConfig::builder_with_provider(provider)
@@ -80,7 +80,7 @@ impl TlsClient {
             }
             _ => builder.with_no_client_auth(),
         };
-        Ok(TlsClient { config: Arc::new(config), name: settings.name.clone() })
+        Ok(TlsClient { config: Arc::new(config), name: settings.server_name.clone() })
     }
 
     /// Verifies certificates against `host`, unless a name is already set.
@@ -120,7 +120,9 @@ fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, String> {
 fn certificates(pem: &[u8], description: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match read {
-        Ok(list) if list.is_empty() => Err(format!("{description}: the file has no certificate in PEM format")),
+        Ok(list) if list.is_empty() => {
+            Err(format!("{description}: the file has no certificate in PEM format"))
+        }
         Ok(list) => Ok(list),
         Err(error) => Err(format!("{description}: could not read the file: {error}")),
     }
@@ -180,7 +182,7 @@ fn reason(error: &rustls::Error) -> String {
 struct Verifier {
     provider: Arc<CryptoProvider>,
     /// `None` with `--insecure`. Handshake signatures are verified even then.
-    authorities: Option<Arc<WebPkiServerVerifier>>,
+    webpki: Option<Arc<WebPkiServerVerifier>>,
     skip_name_check: bool,
 }
 
@@ -193,7 +195,7 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(authorities) = &self.authorities else { return Ok(ServerCertVerified::assertion()) };
+        let Some(authorities) = &self.webpki else { return Ok(ServerCertVerified::assertion()) };
         match authorities.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             // rustls checks the name last, so all other checks have passed.
             Err(rustls::Error::InvalidCertificate(

@@ -25,7 +25,7 @@ pub struct CustomArtifact {
     pub name: Spanned<String>,
     /// A file name that exists in the template directory.
     pub template: Spanned<String>,
-    pub per: ArtifactScope,
+    pub scope: ArtifactScope,
     /// Relative to the output directory of the node, deployment or spec.
     pub path: Spanned<String>,
     /// Unix permission bits.

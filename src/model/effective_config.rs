@@ -15,9 +15,9 @@ pub(crate) struct NodeGroup<'m> {
     pub(crate) name: &'m Spanned<String>,
     pub(crate) target: &'m Target,
     pub(crate) version_span: Span,
-    pub(crate) shared: &'m Settings,
+    pub(crate) shared_settings: &'m Settings,
     pub(crate) nodes: &'m [Node],
-    pub(crate) invalid: &'m BTreeSet<String>,
+    pub(crate) invalid_settings: &'m BTreeSet<String>,
     /// TLS as declared in the spec, whether or not the build supports it.
     pub(crate) tls_spec: Option<&'m Spanned<TlsSpec>>,
     pub(crate) build_tls: Option<Spanned<bool>>,
@@ -41,9 +41,9 @@ impl<'m> NodeGroup<'m> {
             name: &deployment.name,
             target: &deployment.target,
             version_span: deployment.version_span,
-            shared: &deployment.shared,
+            shared_settings: &deployment.shared_settings,
             nodes: &deployment.nodes,
-            invalid: &deployment.invalid,
+            invalid_settings: &deployment.invalid_settings,
             tls_spec: deployment.spec.tls.as_ref(),
             build_tls: build.and_then(|build| build.tls),
             deployment: Some(deployment),
@@ -57,9 +57,9 @@ impl<'m> NodeGroup<'m> {
             name: &set.name,
             target: &set.target,
             version_span: set.version_span,
-            shared: &set.shared,
+            shared_settings: &set.shared_settings,
             nodes: &set.nodes,
-            invalid: &set.invalid,
+            invalid_settings: &set.invalid_settings,
             tls_spec: set.spec.tls.as_ref(),
             build_tls: build.and_then(|build| build.tls),
             deployment: None,
@@ -89,7 +89,8 @@ impl<'m> NodeGroup<'m> {
         const KEYS: [&str; 4] = ["survives", "replicas", "replication", "users"];
         let misspelled =
             |name: &String| !KEYS.contains(&name.as_str()) && directive(self.target, name).is_none();
-        self.deployment.is_some_and(|deployment| deployment.lossy) || self.invalid.iter().any(misspelled)
+        self.deployment.is_some_and(|deployment| deployment.spec_partially_parsed)
+            || self.invalid_settings.iter().any(misspelled)
     }
 
     /// Whether a setting just repeats the default.
@@ -100,7 +101,7 @@ impl<'m> NodeGroup<'m> {
 
     /// Whether one of the directives has an invalid value, so that nothing that depends on it is known.
     pub(crate) fn has_invalid(&self, names: &[&str]) -> bool {
-        names.iter().any(|name| self.invalid.contains(*name))
+        names.iter().any(|name| self.invalid_settings.contains(*name))
     }
 
     /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
@@ -110,7 +111,7 @@ impl<'m> NodeGroup<'m> {
             .find_map(|server| {
                 let policy =
                     server.enum_value("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
-                Some(Spanned::new(policy, server.span_or_node("maxmemory-policy")))
+                Some(Spanned::new(policy, server.setting_or_node_span("maxmemory-policy")))
             })
     }
 
@@ -151,12 +152,12 @@ impl<'m> EffectiveConfig<'m> {
     pub(crate) fn setting(&self, name: &str) -> Option<&'m Setting> {
         // Settings of modules are not in the catalog.
         let name = self.group.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
-        self.node.overrides.get(name).or_else(|| self.group.shared.get(name))
+        self.node.overrides.get(name).or_else(|| self.group.shared_settings.get(name))
     }
 
     /// All explicit and derived settings.
     pub(crate) fn settings(&self) -> impl Iterator<Item = &'m Setting> + use<'m> {
-        self.group.shared.with_overrides(&self.node.overrides)
+        self.group.shared_settings.with_overrides(&self.node.overrides)
     }
 
     /// Whether the version has the directive.
@@ -170,7 +171,7 @@ impl<'m> EffectiveConfig<'m> {
     }
 
     /// The span of the setting's key, or of the node if the server's default applies.
-    pub(crate) fn span_or_node(&self, name: &str) -> Span {
+    pub(crate) fn setting_or_node_span(&self, name: &str) -> Span {
         self.span(name).unwrap_or(self.node.span)
     }
 
@@ -211,7 +212,7 @@ impl<'m> EffectiveConfig<'m> {
     }
 
     /// Whether a boolean directive is known to equal `on`. False if its value is unknown.
-    pub(crate) fn is(&self, name: &str, on: bool) -> bool {
+    pub(crate) fn bool_equals(&self, name: &str, on: bool) -> bool {
         self.value(name) == Some(&Value::Bool(on))
     }
 
@@ -229,12 +230,12 @@ impl<'m> EffectiveConfig<'m> {
     }
 
     pub(crate) fn bytes(&self, name: &str) -> Option<u64> {
-        self.value(name)?.as_bytes()
+        self.value(name)?.as_byte_count()
     }
 
     /// The value of an enum directive.
     pub(crate) fn enum_value(&self, name: &str) -> Option<&'static str> {
-        self.value(name)?.as_word()
+        self.value(name)?.as_enum()
     }
 
     /// A string value; `None` if it is empty.
@@ -248,7 +249,7 @@ impl<'m> EffectiveConfig<'m> {
     /// Whether an enum directive equals `word`, or a directive with several flags includes it.
     pub(crate) fn has_flag(&self, name: &str, word: &str) -> bool {
         match self.value(name) {
-            Some(Value::Word(value)) => *value == word,
+            Some(Value::Enum(value)) => *value == word,
             Some(Value::Flags(words)) => words.contains(&word),
             _ => false,
         }
@@ -272,8 +273,8 @@ impl<'m> EffectiveConfig<'m> {
     }
 
     /// Whether RDB snapshots are enabled and AOF is not.
-    pub(crate) fn only_snapshots(&self) -> bool {
-        self.is("appendonly", false) && self.saves_snapshots()
+    pub(crate) fn is_rdb_only(&self) -> bool {
+        self.bool_equals("appendonly", false) && self.saves_snapshots()
     }
 }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::servers::catalog::{
-    Directive, DirectiveFacts, SettingOwner, Target, Version, VersionRange, Visibility, WithoutFeature,
-    directives,
+    ConfigGetVisibility, Directive, DirectiveFacts, MissingFeatureBehavior, SettingOwner, Target, Version,
+    VersionRange, directives,
 };
 use crate::servers::value::{Defaults, Value, runtime_value};
 use crate::spec::SecretRef;
@@ -62,8 +62,8 @@ pub fn listed_config<'d>(
     let mut rows = BTreeMap::new();
     for row in readable_config(deployment, node, version) {
         let facts = row.facts;
-        let canonical = (facts.shown == Visibility::Listed).then_some(facts.name);
-        let listed = facts.shown != Visibility::ByExactName;
+        let canonical = (facts.shown == ConfigGetVisibility::Listed).then_some(facts.name);
+        let listed = facts.shown != ConfigGetVisibility::ByExactName;
         let names = canonical.into_iter().chain(facts.aliases.iter().copied()).filter(|_| listed);
         rows.extend(names.map(|name| (name, row.clone())));
     }
@@ -83,7 +83,7 @@ pub(crate) fn readable_config<'d>(
 pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
     let hidden = |directive: &'static Directive| {
         let mut facts = directive.within(target.versions);
-        facts.find(|facts| facts.shown == Visibility::ByExactName).map(|facts| facts.name)
+        facts.find(|facts| facts.shown == ConfigGetVisibility::ByExactName).map(|facts| facts.name)
     };
     directives(target).iter().filter_map(hidden).collect()
 }
@@ -91,8 +91,12 @@ pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
 /// Whether `CONFIG GET` can return the directive on this build.
 fn is_shown(facts: &DirectiveFacts, target: &Target) -> bool {
     let lacks_feature = facts.needs.is_some_and(|feature| !target.build.has(feature));
-    let known = !lacks_feature || facts.without_feature != WithoutFeature::Unknown;
-    known && matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName)
+    let known = !lacks_feature || facts.without_feature != MissingFeatureBehavior::Unknown;
+    known
+        && matches!(
+            facts.shown,
+            ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias | ConfigGetVisibility::ByExactName
+        )
 }
 
 /// The state of a server right after startup.
@@ -186,10 +190,11 @@ mod tests {
                 let version = minor.range.last;
                 for directive in directives(engine) {
                     let Some(facts) = directive.at(version) else { continue };
-                    let listed = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias);
+                    let listed =
+                        matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias);
                     let Some(printed) = facts.default.filter(|_| listed) else { continue };
                     let value = parse_config_get(directive, engine, version, printed.as_bytes());
-                    let round_trip = value.map(|value| value.printed(directive, version));
+                    let round_trip = value.map(|value| value.to_config_get(directive, version));
                     let name = format!("{engine} {version} {}", facts.name);
                     assert_eq!(round_trip.as_deref(), Some(printed.as_bytes()), "{name}");
                 }
@@ -205,7 +210,8 @@ mod tests {
             for minor in supported_minors(engine) {
                 let facts = |d: &'static Directive| d.at(minor.range.last).map(|facts| (d.name, facts));
                 let unknown = |facts: &DirectiveFacts| {
-                    facts.default.is_none() && matches!(facts.shown, Visibility::Listed | Visibility::ByAlias)
+                    facts.default.is_none()
+                        && matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias)
                 };
                 names.extend(
                     directives(engine).iter().filter_map(facts).filter(|(_, f)| unknown(f)).map(|(n, _)| n),

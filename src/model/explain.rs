@@ -1,7 +1,7 @@
 //! Traces a node's settings to their origins, for `cachewright why`. `report::why` prints the result.
 
-use super::lower::last_known;
-use super::{AnyNode, Deployment, Model, Node, SentinelSet, Setting, Topology, Watch};
+use super::lower::last_known_version;
+use super::{AnyNode, Deployment, Model, Monitor, Node, SentinelSet, Setting, Topology};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use crate::servers::catalog::sentinel::{self, SentinelFacts, SentinelScope};
 use crate::servers::catalog::{self, Engine, VersionRange, memcached};
@@ -76,11 +76,17 @@ impl<'m> Explainer<'m> {
             AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
             AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
             AnyNode::Sentinel(sentinel_set, node) => {
-                let globals =
-                    sentinel_set.globals(node).into_iter().map(|setting| explain_sentinel_setting(setting, None));
-                let per_primary = self.model.watches(sentinel_set).flat_map(|(_, _, monitor)| {
-                    monitor.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
-                });
+                let globals = sentinel_set
+                    .global_directives_for(node)
+                    .into_iter()
+                    .map(|setting| explain_sentinel_setting(setting, None));
+                let per_primary =
+                    self.model.monitored_deployments(sentinel_set).flat_map(|(_, _, monitor)| {
+                        monitor
+                            .settings
+                            .list()
+                            .map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
+                    });
                 sentinel_set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
             }
         }
@@ -116,8 +122,9 @@ impl<'m> Explainer<'m> {
             let similar = catalog::suggest(target, versions, name).first().copied();
             return Err(NoSuchSetting::Unknown { engine, similar });
         };
-        let facts =
-            directive.at(last_known(target)).ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let facts = directive
+            .at(last_known_version(target))
+            .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
         let source = match self.node {
             AnyNode::Server(deployment, node) if directive.name == "replicaof" => {
                 let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
@@ -153,12 +160,17 @@ impl<'m> Explainer<'m> {
         let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
         let facts = directive.within(target.versions).last()?;
         let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
-            let monitors = self.model.watches(sentinel_set);
+            let monitors = self.model.monitored_deployments(sentinel_set);
             monitors
-                .filter_map(|(deployment, _, monitor)| self.per_primary(facts, sentinel_set, deployment, monitor))
+                .filter_map(|(deployment, _, monitor)| {
+                    self.per_primary(facts, sentinel_set, deployment, monitor)
+                })
                 .collect()
         } else {
-            let globals = sentinel_set.globals(node).into_iter().filter(|setting| setting.name == facts.name);
+            let globals = sentinel_set
+                .global_directives_for(node)
+                .into_iter()
+                .filter(|setting| setting.name == facts.name);
             globals.map(|setting| explain_sentinel_setting(setting, None)).collect()
         };
         if explanations.is_empty() {
@@ -173,14 +185,14 @@ impl<'m> Explainer<'m> {
         facts: &'static SentinelFacts,
         sentinel_set: &'m SentinelSet,
         deployment: &'m Deployment,
-        monitor: &'m Watch,
+        monitor: &'m Monitor,
     ) -> Option<Explanation<'m>> {
         let name = facts.name;
         if let Some(setting) = monitor.settings.get(name) {
             return Some(explain_sentinel_setting(setting, Some(monitor)));
         }
         let source = match (name, &sentinel_set.auth) {
-            _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
+            _ if deployment.invalid_settings.contains(name) => self.invalid(&deployment.name, name),
             ("monitor", _) => {
                 let node = initial_primary(deployment)?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
@@ -201,7 +213,7 @@ impl<'m> Explainer<'m> {
         let default = if target.engine == Engine::Memcached {
             memcached::option(&setting.name).and_then(|option| option.within(target.versions).last()?.default)
         } else {
-            setting.directive.and_then(|directive| directive.at(last_known(target))?.default)
+            setting.directive.and_then(|directive| directive.at(last_known_version(target))?.default)
         };
         Explanation {
             key: ExplainedKey::Plain(&setting.name),
@@ -211,9 +223,9 @@ impl<'m> Explainer<'m> {
 
     fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
         let invalid = match self.node {
-            AnyNode::Server(deployment, _) => &deployment.invalid,
-            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.invalid,
-            AnyNode::Memcached(deployment, _) => &deployment.invalid,
+            AnyNode::Server(deployment, _) => &deployment.invalid_settings,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.invalid_settings,
+            AnyNode::Memcached(deployment, _) => &deployment.invalid_settings,
         };
         if invalid.contains(name) {
             self.invalid(self.node.group_name(), name)
@@ -236,9 +248,11 @@ impl<'m> Explainer<'m> {
     }
 }
 
-fn explain_sentinel_setting<'m>(setting: &'m Setting, monitor: Option<&'m Watch>) -> Explanation<'m> {
+fn explain_sentinel_setting<'m>(setting: &'m Setting, monitor: Option<&'m Monitor>) -> Explanation<'m> {
     let key = match monitor {
-        Some(monitor) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &monitor.master_name },
+        Some(monitor) => {
+            ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &monitor.master_name }
+        }
         None => ExplainedKey::SentinelGlobal(&setting.name),
     };
     Explanation { key, source: SettingSource::Set { setting, default: None } }

@@ -54,7 +54,7 @@ impl Keyspace {
 
     /// The key of the hash that queues write-behind updates.
     pub(crate) fn queue_key(&self) -> Option<String> {
-        let key = self.key.fill(|_, _| "{");
+        let key = self.key.substitute(|_, _| "{");
         let prefix = key.split('{').next().unwrap_or_default();
         (self.strategy.value == Strategy::WriteBehind).then(|| format!("{prefix}#{}#queue", self.name.value))
     }
@@ -80,7 +80,7 @@ pub(crate) fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_ca
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Grant<'m> {
     pub keyspace: &'m Keyspace,
-    pub writes: bool,
+    pub can_write: bool,
     /// The keyspace's name in the user's `keyspaces` or `reads`.
     pub span: Span,
 }
@@ -91,7 +91,7 @@ impl<'m> Grant<'m> {
         let grant = |keyspace: &'m Keyspace| {
             [(&user.keyspaces, true), (&user.reads, false)].into_iter().find_map(|(names, writes)| {
                 let name = names.as_ref()?.iter().find(|name| name.value == keyspace.name.value)?;
-                Some(Grant { keyspace, writes, span: name.span })
+                Some(Grant { keyspace, can_write: writes, span: name.span })
             })
         };
         keyspaces

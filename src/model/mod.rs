@@ -31,4 +31,4 @@ pub use topology::{
     Deployment, Memcached, Model, Node, NodeId, SentinelSet, Shard, ShardId, SlotRange, Slots, Tls, Topology,
     User,
 };
-pub(crate) use topology::{Host, HostId, Login, Sentinel, ShardMember, Watch};
+pub(crate) use topology::{Host, HostId, Login, Monitor, Sentinel, ShardMember};

@@ -18,7 +18,7 @@ pub struct Service {
 impl Service {
     /// File descriptors that a server reserves besides those for clients (`CONFIG_MIN_RESERVED_FDS` in server.h; the
     /// same in Redis 6.0 to 8.0 and Valkey). If they are not available, it lowers `maxclients`.
-    pub(crate) const RESERVED_FILES: u64 = 32;
+    pub(crate) const RESERVED_FDS: u64 = 32;
     /// The lower bound for `LimitNOFILE=` in rendered units, which is systemd's default.
     pub(crate) const MIN_OPEN_FILES: u64 = 1024;
 

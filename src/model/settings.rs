@@ -79,7 +79,7 @@ impl Setting {
     }
 
     /// The first argument of [`Setting::lines`].
-    pub fn text(&self) -> Option<&str> {
+    pub fn first_arg(&self) -> Option<&str> {
         self.lines().first()?.first().map(String::as_str)
     }
 

@@ -9,7 +9,7 @@ use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
 use crate::spec::{
-    HostSpec, Lint, McpSpec, MemcachedSpec, Named, PinRole, Purpose, RedisSpec, SecretRef, SentinelsSpec,
+    HostSpec, Lint, McpSpec, MemcachedSpec, NameMap, PinRole, Purpose, RedisSpec, SecretRef, SentinelsSpec,
     UserPassword,
 };
 
@@ -38,7 +38,7 @@ pub struct Model {
     /// The settings for `.mcp.json`; `None` if it is not rendered.
     pub mcp: Option<McpSpec>,
     /// Lint levels for the whole spec.
-    pub lints: Named<Lint>,
+    pub lints: NameMap<Lint>,
     /// The span of the whole spec, for diagnostics that have no more specific location.
     pub span: Span,
 }
@@ -50,7 +50,7 @@ impl Model {
 
     /// Identifies a host's machine by its address: hosts with the same address are one machine. Different loopback
     /// addresses count as different machines, so that a deployment can be tried locally.
-    pub(crate) fn machine(&self, host: HostId) -> &str {
+    pub(crate) fn machine_address(&self, host: HostId) -> &str {
         match self.host(host).address.value.as_str() {
             "localhost" => "127.0.0.1",
             address => address,
@@ -62,10 +62,13 @@ impl Model {
     }
 
     /// The deployments that a sentinel set monitors, each with the index of its initial primary.
-    pub(crate) fn watches(&self, set: &SentinelSet) -> impl Iterator<Item = (&Deployment, usize, &Watch)> {
+    pub(crate) fn monitored_deployments(
+        &self,
+        set: &SentinelSet,
+    ) -> impl Iterator<Item = (&Deployment, usize, &Monitor)> {
         self.deployments.iter().filter_map(|deployment| match &deployment.topology {
-            Topology::Sentinel { primary, watch } if watch.set.value == set.name.value => {
-                Some((deployment, *primary, watch))
+            Topology::Sentinel { primary, monitor } if monitor.sentinel_set.value == set.name.value => {
+                Some((deployment, *primary, monitor))
             }
             _ => None,
         })
@@ -118,14 +121,14 @@ pub struct Deployment {
     pub version_span: Span,
     pub topology: Topology,
     /// The settings that its nodes share.
-    pub shared: Arc<Settings>,
+    pub shared_settings: Arc<Settings>,
     /// The nodes, in the order of the spec's hosts; in a cluster by shard, the initial primary first.
     pub nodes: Vec<Node>,
     /// Whether every declared node was resolved. If not, the error is already reported, and rules must not rely on
     /// `nodes`.
-    pub complete: bool,
+    pub all_nodes_resolved: bool,
     /// A spec file was unreadable or had syntax errors, so a setting that looks unset may not be.
-    pub lossy: bool,
+    pub spec_partially_parsed: bool,
     /// The ACL users by name, including `default`; empty if none are declared.
     pub users: Vec<User>,
     /// The user that replicas log in as.
@@ -137,17 +140,17 @@ pub struct Deployment {
     pub spec: Arc<RedisSpec>,
     /// The names of directives with invalid values, and of `survives` and `replicas` if they could not be read. Later
     /// rules ignore them.
-    pub invalid: BTreeSet<String>,
+    pub invalid_settings: BTreeSet<String>,
 }
 
 impl Deployment {
     /// Every setting of one node, by name.
     pub fn settings<'d>(&'d self, node: &'d Node) -> impl Iterator<Item = &'d Setting> {
-        self.shared.with_overrides(&node.overrides)
+        self.shared_settings.with_overrides(&node.overrides)
     }
 
     pub fn setting<'d>(&'d self, node: &'d Node, name: &str) -> Option<&'d Setting> {
-        node.overrides.get(name).or_else(|| self.shared.get(name))
+        node.overrides.get(name).or_else(|| self.shared_settings.get(name))
     }
 
     /// A user's permissions on the oldest target version. The result is cached.
@@ -165,8 +168,8 @@ impl Deployment {
 
     /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the oldest target version.
     pub(crate) fn allows_all_channels_by_default(&self) -> bool {
-        let configured = self.shared.get("acl-pubsub-default").map(|setting| &setting.value);
-        if let Some(SettingValue::Value(Value::Word(word))) = configured {
+        let configured = self.shared_settings.get("acl-pubsub-default").map(|setting| &setting.value);
+        if let Some(SettingValue::Value(Value::Enum(word))) = configured {
             return *word == "allchannels";
         }
         let known = acl::behaviour(self.target, self.target.versions.first);
@@ -207,14 +210,14 @@ impl Deployment {
     }
 
     /// How many bytes clients write to one primary per second, if declared. All primaries share the write rate.
-    pub(crate) fn write_rate(&self) -> Option<Spanned<u64>> {
+    pub(crate) fn write_rate_per_primary(&self) -> Option<Spanned<u64>> {
         let rate = self.spec.write_rate?;
-        Some(Spanned::new(rate.value.0 / self.primaries().max(1) as u64, rate.span))
+        Some(Spanned::new(rate.value.0 / self.primary_count().max(1) as u64, rate.span))
     }
 
     /// The bus connections of a cluster node: one to and one from each other node (`clusterLink` in cluster.h). They
     /// count against `maxclients` (`acceptCommonHandler` in networking.c).
-    pub(crate) fn bus_links(&self) -> u64 {
+    pub(crate) fn cluster_bus_connections(&self) -> u64 {
         match self.topology {
             Topology::Cluster { .. } => 2 * self.nodes.len().saturating_sub(1) as u64,
             _ => 0,
@@ -227,7 +230,7 @@ impl Deployment {
     }
 
     /// The number of primaries. Every standalone server counts as one.
-    pub(crate) fn primaries(&self) -> usize {
+    pub(crate) fn primary_count(&self) -> usize {
         match &self.topology {
             Topology::Standalone => self.nodes.len(),
             Topology::Replicated { .. } | Topology::Sentinel { .. } => 1,
@@ -260,7 +263,7 @@ pub enum Topology {
         /// The initial primary.
         primary: usize,
         /// The sentinels that monitor it.
-        watch: Watch,
+        monitor: Monitor,
     },
     Cluster {
         /// The shards, in order.
@@ -290,9 +293,9 @@ impl Topology {
 
 /// How a sentinel set monitors a deployment.
 #[derive(Debug, Clone)]
-pub struct Watch {
+pub struct Monitor {
     /// The name of the sentinel set.
-    pub set: Spanned<String>,
+    pub sentinel_set: Spanned<String>,
     /// How many sentinels must agree that the primary is down.
     pub quorum: Spanned<i64>,
     /// The name of the deployment in Sentinel and its clients.
@@ -371,9 +374,9 @@ pub struct User {
     /// The ACL rules in order, starting with `on` or `off`, without passwords.
     pub rules: Vec<Spanned<AclRule>>,
     /// Whether all rules are valid. If not, the error is already reported and the permissions are unknown.
-    pub complete: bool,
+    pub rules_valid: bool,
     /// What it is derived from; `None` if the spec declares it.
-    pub derived: Option<super::origin::Derivation>,
+    pub derived_from: Option<super::origin::Derivation>,
     /// Computed on first use.
     permissions: OnceLock<Permissions>,
 }
@@ -385,7 +388,14 @@ impl User {
         rules: Vec<Spanned<AclRule>>,
         derived: Option<super::origin::Derivation>,
     ) -> Self {
-        User { name, passwords, rules, complete: true, derived, permissions: OnceLock::new() }
+        User {
+            name,
+            passwords,
+            rules,
+            rules_valid: true,
+            derived_from: derived,
+            permissions: OnceLock::new(),
+        }
     }
 
     /// The first password that is not a hash, and can therefore be used to log in.
@@ -420,9 +430,9 @@ pub struct SentinelSet {
     pub target: Target,
     pub version_span: Span,
     /// The redis.conf directives that all sentinels share (`port`, `loglevel`).
-    pub shared: Arc<Settings>,
+    pub shared_settings: Arc<Settings>,
     /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
-    pub global: Settings,
+    pub global_directives: Settings,
     /// Per-node overrides of `global`.
     pub global_overrides: BTreeMap<NodeId, Settings>,
     pub nodes: Vec<Sentinel>,
@@ -436,7 +446,7 @@ pub struct SentinelSet {
     pub service: Service,
     pub spec: Arc<SentinelsSpec>,
     /// Directives with invalid values.
-    pub invalid: BTreeSet<String>,
+    pub invalid_settings: BTreeSet<String>,
 }
 
 impl SentinelSet {
@@ -446,21 +456,21 @@ impl SentinelSet {
     }
 
     /// The global `sentinel` directives of one node, in name order.
-    pub(crate) fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
+    pub(crate) fn global_directives_for(&self, sentinel: &Sentinel) -> Vec<&Setting> {
         match self.global_overrides.get(&sentinel.id) {
-            Some(overrides) => self.global.with_overrides(overrides).collect(),
-            None => self.global.list().collect(),
+            Some(overrides) => self.global_directives.with_overrides(overrides).collect(),
+            None => self.global_directives.list().collect(),
         }
     }
 
     /// The redis.conf directives of one node, in name order.
     pub fn settings<'s>(&'s self, sentinel: &'s Sentinel) -> impl Iterator<Item = &'s Setting> {
-        self.shared.with_overrides(&sentinel.overrides)
+        self.shared_settings.with_overrides(&sentinel.overrides)
     }
 
     /// Looks up a redis.conf directive of one node.
     pub fn setting<'s>(&'s self, sentinel: &'s Sentinel, name: &str) -> Option<&'s Setting> {
-        sentinel.overrides.get(name).or_else(|| self.shared.get(name))
+        sentinel.overrides.get(name).or_else(|| self.shared_settings.get(name))
     }
 }
 
@@ -477,7 +487,7 @@ pub struct Memcached {
     pub service: Service,
     pub spec: Arc<MemcachedSpec>,
     /// Options with invalid values.
-    pub invalid: BTreeSet<String>,
+    pub invalid_settings: BTreeSet<String>,
     /// Options already reported because memcached would misinterpret their value.
-    pub misread: BTreeSet<String>,
+    pub misread_options: BTreeSet<String>,
 }

@@ -4,11 +4,11 @@ use crate::spec::Date;
 
 /// Today in UTC.
 pub(crate) fn today() -> Date {
-    in_days(0)
+    days_from_today(0)
 }
 
 /// The date in UTC, some days from now.
-pub(crate) fn in_days(days: i64) -> Date {
+pub(crate) fn days_from_today(days: i64) -> Date {
     let date = time::OffsetDateTime::now_utc().date().saturating_add(time::Duration::days(days));
     Date { year: u16::try_from(date.year()).unwrap_or(u16::MAX), month: date.month().into(), day: date.day() }
 }

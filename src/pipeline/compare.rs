@@ -32,7 +32,7 @@ pub(crate) struct RenderedSpec {
 
 impl RenderedSpec {
     pub(crate) fn new(compiled: Compiled) -> Result<Self, CompareError> {
-        let Some(model) = compiled.checked() else {
+        let Some(model) = compiled.checked_model() else {
             return Err(CompareError::InvalidSpec(Box::new(compiled)));
         };
         match render_all(&model, &RenderOptions::default()) {
@@ -98,7 +98,8 @@ impl UpgradeRequest<'_> {
         } else {
             input.servers.iter().flat_map(|server| self.new_server_diagnostics(server, today)).collect()
         };
-        let new = edited.without_unsupported.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
+        let new =
+            edited.without_unsupported_settings.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
         let old = RenderedSpec::ignoring_rules(edited.old)?;
         let mut new = RenderedSpec::ignoring_rules(new)?;
         if let Some(server) = input.servers.first() {

@@ -6,14 +6,14 @@ use crate::change::{self, Baseline, DriftContext, HostFileReader, NodeReport};
 use crate::check::Checked;
 use crate::diagnostic::Diagnostic;
 use crate::files::ConfinedReader;
-use crate::live::{self, FleetAccess, Route};
+use crate::live::{self, ConnectionDetails, FleetAccess};
 use crate::model::{AnyNode, Model};
 use crate::spec::Date;
 
 #[derive(Clone, Copy)]
 pub(crate) struct DriftOptions<'a> {
     /// Holds copies of the hosts' files, as `HOST/PATH`.
-    pub(crate) copies_dir: Option<&'a Path>,
+    pub(crate) host_files_dir: Option<&'a Path>,
     pub(crate) baseline: Option<&'a Baseline>,
     pub(crate) today: Date,
 }
@@ -21,7 +21,7 @@ pub(crate) struct DriftOptions<'a> {
 pub(crate) struct Drift<'m> {
     pub(crate) nodes: Vec<NodeReport<'m>>,
     /// In the same order as `nodes`.
-    pub(crate) routes: Vec<Route>,
+    pub(crate) connection_details: Vec<ConnectionDetails>,
     pub(crate) version_warnings: Vec<Diagnostic>,
     /// Their spans point into the baseline, not the spec.
     pub(crate) baseline_warnings: Vec<Diagnostic>,
@@ -32,7 +32,7 @@ pub(crate) fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
-    DriftOptions { copies_dir, baseline, today }: DriftOptions<'_>,
+    DriftOptions { host_files_dir: copies_dir, baseline, today }: DriftOptions<'_>,
     on_done: impl Fn(),
 ) -> Drift<'m> {
     let states = live::observe(model, selected, access, on_done);
@@ -41,14 +41,15 @@ pub(crate) fn detect<'m>(
         reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
     };
     let copies = copies_dir.is_some().then_some(&read_copy as HostFileReader<'_>);
-    let context = DriftContext { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };
+    let context =
+        DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
     Drift {
         baseline_warnings: baseline
             .map(|baseline| baseline.apply(model, &mut nodes, today))
             .unwrap_or_default(),
         version_warnings: change::version_warnings(model, today, &states),
-        routes: selected.iter().map(|node| Route::new(model, node, access)).collect(),
+        connection_details: selected.iter().map(|node| ConnectionDetails::new(model, node, access)).collect(),
         nodes,
     }
 }

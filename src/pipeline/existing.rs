@@ -15,7 +15,7 @@ pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Da
     if let Some(release) = requested.or(files.release) {
         return Compiled {
             version_note: Some(format!("checked for {release}")),
-            ..compile(files, release, today)
+            ..compile_for_release(files, release, today)
         };
     }
     let engines = match files.kind {
@@ -33,7 +33,7 @@ pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Da
     let mut newest_error = None;
     for (engine, versions) in releases {
         let release = Release { engine, versions };
-        let mut compiled = compile(files, release, today);
+        let mut compiled = compile_for_release(files, release, today);
         let errors = compiled.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint()).count();
         if newest_error.is_none() {
             let error = compiled.diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
@@ -55,7 +55,11 @@ pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Da
     best.map(|(_, compiled)| compiled).unwrap_or_default()
 }
 
-pub(super) fn compile(files: &ServerFiles, Release { engine, versions }: Release, today: Date) -> Compiled {
+pub(super) fn compile_for_release(
+    files: &ServerFiles,
+    Release { engine, versions }: Release,
+    today: Date,
+) -> Compiled {
     if !supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first))
         && versions.first < supported_minors(engine)[supported_minors(engine).len() - 1].range.first
     {
@@ -71,7 +75,7 @@ pub(super) fn compile(files: &ServerFiles, Release { engine, versions }: Release
             ..Compiled::default()
         };
     }
-    let modules = files.lines().any(|(_, line)| line.is("loadmodule"));
+    let modules = files.lines().any(|(_, line)| line.has_name("loadmodule"));
     let modules = if modules { Modules::ANY } else { Modules::NONE };
     let target = Target::new(engine, versions, Build { tls: true, defrag: true, systemd: true, modules });
     let mut secrets = ImportedSecrets::default();
@@ -80,12 +84,12 @@ pub(super) fn compile(files: &ServerFiles, Release { engine, versions }: Release
     let layers = Layers {
         sources: files.sources.clone().with_syntax(syntax),
         root,
-        main: Some(files.start_span()),
+        main_file_span: Some(files.start_span()),
         is_imported: true,
         ..Layers::default()
     };
     let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
-    compiled.passwords = secrets.spans;
+    compiled.password_spans = secrets.spans;
     let diagnostics = std::mem::take(&mut compiled.diagnostics);
     compiled.diagnostics =
         diagnostics.into_iter().filter_map(|diagnostic| restrict_to_file(diagnostic, files)).collect();
@@ -139,7 +143,7 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> O
     let rule = match problem {
         LineError::Syntax(_) => builtin::SYNTAX,
         LineError::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
-        LineError::User(_) | LineError::Rule(_) => builtin::INVALID_ACL,
+        LineError::UserSyntax(_) | LineError::InvalidAclRule(_) => builtin::INVALID_ACL,
         _ => builtin::INVALID_VALUE,
     };
     let span = Span { source, start: line.span.start, end: line.span.end };
@@ -149,7 +153,7 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> O
         (name, _) => name.trim_start_matches('-').to_owned(),
     };
     let title = match problem {
-        LineError::Rejected(reason) => format!("wrong value for `{name}`: {reason}"),
+        LineError::InvalidValue(reason) => format!("wrong value for `{name}`: {reason}"),
         _ => problem.to_string(),
     };
     Some(Diagnostic::new(rule, span, title))

@@ -10,7 +10,7 @@ use crate::diagnostic::{
 };
 use crate::pipeline::{Compiled, compile};
 use crate::spec::parse::is_json;
-use crate::spec::{Date, ReadText, edits};
+use crate::spec::{Date, FileReader, edits};
 
 /// A round of fixes can reveal more to fix. Rounds always terminate, but this bounds the time for large specs.
 const MAX_ROUNDS: usize = 100;
@@ -37,7 +37,7 @@ impl FixOutcome {
 pub(crate) struct FixedDiagnostics {
     pub diagnostics: Diagnostics,
     pub sources: Sources,
-    pub secrets: Vec<Span>,
+    pub secret_spans: Vec<Span>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub(crate) struct EditedFile {
 }
 
 /// A reader that can tell when two paths refer to the same file.
-pub(crate) trait CanonicalReader: ReadText {
+pub(crate) trait CanonicalReader: FileReader {
     /// The canonical form of `path`.
     fn canonical_path(&self, path: &Path) -> PathBuf {
         path.to_owned()
@@ -72,7 +72,7 @@ pub(crate) struct EditedSpec {
     /// The edited spec, with safe fixes applied to the diagnostics that the edits caused.
     pub new: FixOutcome,
     /// If the new versions lack some settings: the spec without them, which compiles and can be diffed.
-    pub without_unsupported: Option<Compiled>,
+    pub without_unsupported_settings: Option<Compiled>,
 }
 
 /// Applies `edits` to a spec in memory, then the safe fixes for the diagnostics that they cause. Returns `None` if an
@@ -86,7 +86,7 @@ pub(crate) fn edit_and_fix(
 ) -> Option<EditedSpec> {
     let fixer = Fixer { specs: &[spec.to_owned()], files, today };
     let patches: Vec<Patch> =
-        edits.iter().map(|edit| fixer.resolve(edit, &compiled)).collect::<Option<_>>()?;
+        edits.iter().map(|edit| fixer.patch_for(edit, &compiled)).collect::<Option<_>>()?;
     let mut old = FixOutcome { compiled: vec![compiled], ..FixOutcome::default() };
     let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
 
@@ -94,11 +94,13 @@ pub(crate) fn edit_and_fix(
     let removals: Vec<Patch> = new
         .diagnostics()
         .filter(|diagnostic| unsupported.contains(&diagnostic.rule))
-        .filter_map(|diagnostic| fixer.resolve(&Edit::Remove { span: diagnostic.span()? }, &new.compiled[0]))
+        .filter_map(|diagnostic| {
+            fixer.patch_for(&Edit::Remove { span: diagnostic.span()? }, &new.compiled[0])
+        })
         .collect();
     let without_unsupported =
         if removals.is_empty() { None } else { fixer.apply(&new, &removals).compiled.pop() };
-    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported })
+    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported_settings: without_unsupported })
 }
 
 /// Reads edited files from memory, and all others from `files`.
@@ -107,7 +109,7 @@ struct Overlay<'a> {
     texts: &'a BTreeMap<PathBuf, EditedFile>,
 }
 
-impl ReadText for Overlay<'_> {
+impl FileReader for Overlay<'_> {
     fn read(&self, path: &Path) -> Result<String, String> {
         match self.texts.get(&self.files.canonical_path(path)) {
             Some(text) => Ok(text.new.clone()),
@@ -147,7 +149,7 @@ impl Patch {
 
 struct PendingFix {
     /// The index of the first spec that reported it.
-    spec: usize,
+    spec_index: usize,
     /// One for each spec that reported it.
     diagnostics: Vec<Diagnostic>,
     patches: Vec<Patch>,
@@ -165,13 +167,13 @@ impl Fixer<'_> {
         for _ in 0..MAX_ROUNDS {
             let pending = self.pending_fixes(&current, &skipped);
             let Some((applied, next)) = self.try_fixes(&current, &pending, &mut skipped) else { break };
-            for fixes in applied.chunk_by(|a, b| a.spec == b.spec) {
-                let compiled = &current.compiled[fixes[0].spec];
+            for fixes in applied.chunk_by(|a, b| a.spec_index == b.spec_index) {
+                let compiled = &current.compiled[fixes[0].spec_index];
                 let diagnostics = fixes.iter().map(|fix| fix.diagnostics[0].clone()).collect();
                 fixed.push(FixedDiagnostics {
                     diagnostics,
                     sources: compiled.sources.clone(),
-                    secrets: compiled.secrets(),
+                    secret_spans: compiled.secret_spans(),
                 });
             }
             current = next;
@@ -209,7 +211,7 @@ impl Fixer<'_> {
     fn pending_fixes(&self, current: &FixOutcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
         let mut pending: Vec<PendingFix> = Vec::new();
         for (spec, compiled) in current.compiled.iter().enumerate() {
-            let secrets = compiled.secrets();
+            let secrets = compiled.secret_spans();
             for diagnostic in compiled
                 .diagnostics
                 .iter()
@@ -220,27 +222,31 @@ impl Fixer<'_> {
                 else {
                     continue;
                 };
-                let patches = fix.edits.iter().map(|edit| self.resolve_if_safe(edit, compiled, &secrets));
+                let patches = fix.edits.iter().map(|edit| self.safe_patch_for(edit, compiled, &secrets));
                 let Some(patches) = patches.collect::<Option<Vec<_>>>() else { continue };
                 let overlaps = |other: &Patch| patches.iter().any(|patch| patch.touches(other));
                 match pending.iter_mut().find(|other| other.patches.iter().any(overlaps)) {
                     Some(same) if same.patches == patches => same.diagnostics.push(diagnostic.clone()),
                     Some(_) => {}
-                    None => pending.push(PendingFix { spec, diagnostics: vec![diagnostic.clone()], patches }),
+                    None => pending.push(PendingFix {
+                        spec_index: spec,
+                        diagnostics: vec![diagnostic.clone()],
+                        patches,
+                    }),
                 }
             }
         }
         pending
     }
 
-    fn resolve(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
+    fn patch_for(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
         let change = edits::resolve(edit, &compiled.sources)?;
         let file = self.files.canonical_path(Path::new(&compiled.sources.get(change.source).name));
         Some(Patch { file, range: change.range, text: change.text })
     }
 
-    fn resolve_if_safe(&self, edit: &Edit, compiled: &Compiled, secrets: &[Span]) -> Option<Patch> {
-        let (id, patch) = (edit.span().source, self.resolve(edit, compiled)?);
+    fn safe_patch_for(&self, edit: &Edit, compiled: &Compiled, secrets: &[Span]) -> Option<Patch> {
+        let (id, patch) = (edit.span().source, self.patch_for(edit, compiled)?);
         let is_toml = !is_json(compiled.sources.get(id)) && !is_template(compiled, id);
         let mut secrets = secrets.iter().filter(|secret| secret.source == id).map(|secret| secret.range());
         let touches_secret =
@@ -277,7 +283,7 @@ impl Fixer<'_> {
         let overlay = Overlay { files: self.files, texts: &texts };
         let mut compiled: Vec<_> =
             self.specs.iter().map(|path| compile(path, &overlay, self.today)).collect();
-        compiled.iter_mut().for_each(Compiled::try_templates);
+        compiled.iter_mut().for_each(Compiled::check_custom_templates);
         FixOutcome { compiled, fixed: Vec::new(), files: texts }
     }
 }
@@ -326,7 +332,7 @@ mod tests {
         let apply = |files: &MemoryFiles| {
             let compiled = specs.iter().map(|path| {
                 let mut compiled = compile(path, files, EXAMPLE_DAY);
-                compiled.try_templates();
+                compiled.check_custom_templates();
                 compiled
             });
             apply_fixes(&specs, compiled.collect(), files, EXAMPLE_DAY)
@@ -357,7 +363,7 @@ mod tests {
     fn safe_fixes_resolve_their_examples() {
         let mut seen = 0;
         for rule in Rule::offline() {
-            let example = rule.failing();
+            let example = rule.failing_example();
             let mut files = example_files(&example);
             let has_safe_fix = example.compile().diagnostics.iter().any(|diagnostic| {
                 diagnostic.fix.as_ref().is_some_and(|fix| fix.applicability == Applicability::Safe)
@@ -376,7 +382,7 @@ mod tests {
     #[test]
     fn passing_examples_do_not_change() {
         for rule in Rule::offline() {
-            assert!(run(&["shop.toml"], &mut example_files(&rule.passing())).files.is_empty());
+            assert!(run(&["shop.toml"], &mut example_files(&rule.passing_example())).files.is_empty());
         }
     }
 

@@ -9,7 +9,7 @@ pub(crate) use lines::LineReport;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::existing::{check_existing, compile};
+use super::existing::{check_existing, compile_for_release};
 use super::{Compiled, compile_layers};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span};
 use crate::import::{
@@ -84,7 +84,13 @@ pub fn import(
         errors.iter().map(|(_, span)| span).any(is_lost_password),
         today,
     );
-    let classifier = lines::LineClassifier { servers, used, secrets: &secrets.spans, errors, removed };
+    let classifier = lines::LineClassifier {
+        servers,
+        used_spans: used,
+        secret_spans: &secrets.spans,
+        errors,
+        removed_spans: removed,
+    };
     let lines: Vec<LineReport> = servers.iter().flat_map(|files| classifier.report(files)).collect();
     let notes = review_notes(&instances, release, &lines);
     draft.comments.insert("format".to_owned(), notes.join("\n"));
@@ -115,7 +121,8 @@ fn review_notes(
                 .to_owned(),
         );
     }
-    let mut renames = all_files().flat_map(ServerFiles::lines).filter(|(_, line)| line.is("rename-command"));
+    let mut renames =
+        all_files().flat_map(ServerFiles::lines).filter(|(_, line)| line.has_name("rename-command"));
     if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
         notes.push(
             "the new names in `rename-command` are in the spec: everyone who can read it knows them"
@@ -148,7 +155,8 @@ fn first_target(compiled: &Compiled) -> Option<Target> {
 /// Compiles a spec that has no text yet.
 fn compile_table(root: &RawTable, sources: &Sources, today: Date) -> Compiled {
     let main = Some(Span::default());
-    let layers = Layers { sources: sources.clone(), root: root.clone(), main, ..Layers::default() };
+    let layers =
+        Layers { sources: sources.clone(), root: root.clone(), main_file_span: main, ..Layers::default() };
     compile_layers(layers, Diagnostics::default(), None, today, |_| ())
 }
 
@@ -356,7 +364,7 @@ fn differing_settings(
 ) -> RawTable {
     let version = deployment.target.versions.last;
     let release = Release { engine: deployment.target.engine, versions: deployment.target.versions };
-    let existing = compile(instance.files, release, today);
+    let existing = compile_for_release(instance.files, release, today);
     let original: BTreeMap<&str, ExpectedValue> = existing
         .model
         .iter()
@@ -392,8 +400,11 @@ fn differing_settings(
         // Keep references to files that we could not read.
         let is_unread = (name == "aclfile" && instance.files.acl_file.is_none())
             || (name == "include" && !instance.files.unreadable_includes.is_empty());
-        let is_layout =
-            LAYOUT_DIRECTIVES.contains(&name) && name != "bind" && !has_no_port && !is_live_announce_ip && !is_unread;
+        let is_layout = LAYOUT_DIRECTIVES.contains(&name)
+            && name != "bind"
+            && !has_no_port
+            && !is_live_announce_ip
+            && !is_unread;
         let (is_needed, derived) = match rendered.get(directive.name) {
             Some((expected, derived)) => (original.get(directive.name) != Some(expected), *derived),
             None => (true, false),
@@ -402,7 +413,7 @@ fn differing_settings(
         let is_needed = is_needed || rejected.contains(&entry.value.span);
         let is_default = || match rendered.get(directive.name) {
             Some((ExpectedValue::Value(value), false)) => as_text(&entry.value.value)
-                .is_some_and(|text| text.as_bytes() == value.printed(directive, version)),
+                .is_some_and(|text| text.as_bytes() == value.to_config_get(directive, version)),
             _ => false,
         };
         if is_layout || !is_needed || (instance.files.live.is_some() && is_default()) {

@@ -55,7 +55,7 @@ impl Input {
 
     /// Source IDs start at `first_source_id`, so that spans from several inputs do not collide.
     fn parse_servers(&mut self, text: String, first_source_id: usize) -> Result<(), String> {
-        let (name, reader) = (&self.name, self.reader.server_configs());
+        let (name, reader) = (&self.name, self.reader.server_config_reader());
         if !is_manifest(name, &text) {
             let kind = ConfigKind::detect(name, &text);
             self.servers.extend(
@@ -116,7 +116,7 @@ impl Input {
     pub(crate) fn check(&self, release: Option<Release>, today: Date) -> Vec<(PathBuf, Compiled)> {
         if self.servers.is_empty() {
             let mut compiled = self.compile(today);
-            compiled.try_templates();
+            compiled.check_custom_templates();
             return vec![(self.name.clone(), compiled)];
         }
         let check_server = |server: &ServerFiles| {
@@ -192,7 +192,7 @@ pub(crate) fn check_command(
     today: Date,
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
-    let reader = reader.server_configs();
+    let reader = reader.server_config_reader();
     let compiled = check_existing(&ServerFiles::from_command_line(command, &reader), release, today);
     Compiled { has_skipped_files: reader.has_skipped_files(), ..compiled }
 }
@@ -202,7 +202,7 @@ pub(crate) fn save_edits(
     reader: &ConfinedReader,
     texts: &BTreeMap<PathBuf, EditedFile>,
 ) -> Result<(), String> {
-    files::rewrite(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
+    files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
 }
 
 impl fix::CanonicalReader for ConfinedReader {

@@ -47,7 +47,7 @@ fn extended_by(
     // Files that extend each other remain specs, so that the cycle is reported.
     let dependents_of = |layer: usize| {
         let specs = (0..inputs.len()).filter(move |spec| extends(*spec, layer) && !extends(layer, *spec));
-        if compiled[layer].is_incomplete() { specs.collect() } else { Vec::new() }
+        if compiled[layer].looks_like_layer() { specs.collect() } else { Vec::new() }
     };
     let dependents: Vec<Vec<usize>> = (0..inputs.len()).map(dependents_of).collect();
     // In a chain of layers, only the last one is a spec.

@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::input::next_source_id;
-use crate::import::{ServerFiles, from_state};
+use crate::import::{ServerFiles, server_files_from_state};
 use crate::live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
-    discover_sentinels, observe_unknown, reported_peers,
+    detect_and_observe, discover_sentinels, reported_peers,
 };
 
 /// Enough for the largest supported cluster, which has a thousand nodes.
@@ -26,7 +26,7 @@ pub(crate) struct LiveImportSummary {
     /// The servers that could not be read, with the reason.
     pub(crate) failures: Vec<(Address, String)>,
     /// Peers that were reported but not contacted.
-    pub(crate) skipped: Vec<Address>,
+    pub(crate) skipped_peers: Vec<Address>,
 }
 
 impl LiveImport<'_> {
@@ -42,19 +42,21 @@ impl LiveImport<'_> {
                 tls: self.tls.clone().filter(|_| address.protocol == Protocol::Redis),
                 ..ConnectOptions::new(&address)
             };
-            let state = observe_unknown(&server, self.without_napi_ids, Timeouts::default())
+            let state = detect_and_observe(&server, self.without_napi_ids, Timeouts::default())
                 .unwrap_or_else(NodeState::Unknown);
             // One server can have several addresses.
-            let run_id = state.fields().and_then(|fields| fields.get("run_id"));
+            let run_id = state.info_fields().and_then(|fields| fields.get("run_id"));
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
                 continue;
             }
-            match from_state(next_source_id(servers), &address, &state) {
+            match server_files_from_state(next_source_id(servers), &address, &state) {
                 Ok(config) => {
                     servers.push(config);
                     summary.servers_read += 1;
                 }
-                Err(reason) => summary.failures.push((address.clone(), reason + &help(&state, use_login))),
+                Err(reason) => {
+                    summary.failures.push((address.clone(), reason + &failure_help(&state, use_login)));
+                }
             }
             // Waiting for sentinels to announce themselves takes seconds, so peers are not queried for them.
             let find_sentinels = matches!(state, NodeState::Server(_)) && self.addresses.contains(&address);
@@ -68,7 +70,7 @@ impl LiveImport<'_> {
                     // Servers and sentinels must not receive each other's password.
                     queue.push_back((peer, use_login && same_kind));
                 } else {
-                    summary.skipped.push(peer);
+                    summary.skipped_peers.push(peer);
                 }
             }
         }
@@ -77,11 +79,11 @@ impl LiveImport<'_> {
 }
 
 /// What to append to the reason why a server could not be read.
-fn help(state: &NodeState, used_login: bool) -> String {
+fn failure_help(state: &NodeState, used_login: bool) -> String {
     let NodeState::Unknown(error) = state else { return String::new() };
     let advice = match error {
-        Error::NeedsLogin if used_login => ": set REDISCLI_AUTH",
-        Error::NeedsLogin => ": give its address with --live, and its password in REDISCLI_AUTH",
+        Error::NoAuth if used_login => ": set REDISCLI_AUTH",
+        Error::NoAuth => ": give its address with --live, and its password in REDISCLI_AUTH",
         _ => "",
     };
     format!("{advice}{}", error.explain_hint())

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use crate::analyze::{LiveRole, MeasuredNode, sampling};
 use crate::live::{
-    self, ConnectOptions, Error, FleetAccess, NodeState, Reading, Route, Timeouts, run_concurrently,
+    self, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Reading, Timeouts,
+    run_concurrently,
 };
 use crate::model::{AnyNode, Model};
 
@@ -15,9 +16,9 @@ const TICK: Duration = Duration::from_secs(1);
 pub(crate) struct Endpoint<'m> {
     pub(crate) group: String,
     pub(crate) name: String,
-    pub(crate) declared: Option<AnyNode<'m>>,
-    pub(crate) route: Route,
-    pub(crate) server: Result<ConnectOptions, Error>,
+    pub(crate) spec_node: Option<AnyNode<'m>>,
+    pub(crate) connection_details: ConnectionDetails,
+    pub(crate) connect_options: Result<ConnectOptions, Error>,
 }
 
 pub(crate) fn endpoints<'m>(
@@ -29,9 +30,9 @@ pub(crate) fn endpoints<'m>(
         nodes.iter().zip(live::connect_options(model, nodes, access)).map(|(node, server)| Endpoint {
             group: node.group_dir(),
             name: node.id().to_string(),
-            declared: Some(*node),
-            route: Route::new(model, node, access),
-            server,
+            spec_node: Some(*node),
+            connection_details: ConnectionDetails::new(model, node, access),
+            connect_options: server,
         });
     endpoints.collect()
 }
@@ -53,20 +54,21 @@ pub(crate) fn measure<'m>(
 ) -> Vec<MeasuredNode<'m>> {
     let timeouts = options.timeouts;
     let first = run_concurrently(endpoints.iter(), options.concurrency, async |endpoint| {
-        live::read(&endpoint.server.clone()?, timeouts).await
+        live::read(&endpoint.connect_options.clone()?, timeouts).await
     });
-    let nodes =
-        endpoints.iter().zip(first.into_iter().map(or_unknown)).map(|(endpoint, first)| MeasuredNode {
-            group: endpoint.group.clone(),
+    let nodes = endpoints.iter().zip(first.into_iter().map(reading_or_unknown)).map(|(endpoint, first)| {
+        MeasuredNode {
+            group_name: endpoint.group.clone(),
             name: endpoint.name.clone(),
-            declared: endpoint.declared,
-            route: endpoint.route.clone(),
-            last: first.clone(),
-            first,
+            spec_node: endpoint.spec_node,
+            connection: endpoint.connection_details.clone(),
+            last_reading: first.clone(),
+            first_reading: first,
             now: time::OffsetDateTime::now_utc(),
             samples: Ok(Vec::new()),
             hot_keys: Ok(Vec::new()),
-        });
+        }
+    });
     let mut measurement = Measurement { endpoints, options, nodes: nodes.collect() };
     let tracks_hot_keys = |node: &MeasuredNode<'_>| {
         options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
@@ -89,7 +91,7 @@ pub(crate) fn measure<'m>(
     for (index, reading) in
         measurement.query(|node| node.error().is_none(), async |server, _| live::read(server, timeouts).await)
     {
-        measurement.nodes[index].last = or_unknown(reading);
+        measurement.nodes[index].last_reading = reading_or_unknown(reading);
     }
     for (index, tracked) in
         measurement.query(tracks_hot_keys, async |server, _| live::hot_keys(server, timeouts).await)
@@ -102,7 +104,7 @@ pub(crate) fn measure<'m>(
     measurement.nodes
 }
 
-fn or_unknown(reading: Result<Reading, Error>) -> Reading {
+fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
     reading.unwrap_or_else(|error| NodeState::Unknown(error).into())
 }
 
@@ -122,7 +124,7 @@ impl<'m> Measurement<'_, 'm> {
         let selected: Vec<usize> =
             (0..self.nodes.len()).filter(|index| filter(&self.nodes[*index])).collect();
         let replies = run_concurrently(selected.iter(), self.options.concurrency, async move |index| {
-            request(&self.endpoints[*index].server.clone()?, &self.nodes[*index]).await
+            request(&self.endpoints[*index].connect_options.clone()?, &self.nodes[*index]).await
         });
         selected.into_iter().zip(replies).collect()
     }
@@ -132,7 +134,9 @@ impl<'m> Measurement<'_, 'm> {
         let taken = self.query(sampling::is_due, async |server, node| {
             let previous = node.samples.iter().flatten().last();
             let (server, node) = sampling::replica_to_sample(node, &self.nodes)
-                .and_then(|index| Some((self.endpoints[index].server.as_ref().ok()?, &self.nodes[index])))
+                .and_then(|index| {
+                    Some((self.endpoints[index].connect_options.as_ref().ok()?, &self.nodes[index]))
+                })
                 .unwrap_or((server, node));
             live::sample(server, node.server().ok_or(Error::Timeout)?, previous, self.options.timeouts).await
         });

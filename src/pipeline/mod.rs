@@ -22,7 +22,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Location, Owner, Rule, Sources,
 use crate::files::AccessPolicy;
 use crate::model::{self, Model};
 use crate::render::{self, RenderError};
-use crate::spec::{self, Date, Layers, ReadText, Spec, secrets};
+use crate::spec::{self, Date, FileReader, Layers, Spec, secrets};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
@@ -40,23 +40,23 @@ pub struct Compiled {
     /// If this is the configuration of an existing server: the version that it was checked for.
     pub version_note: Option<String>,
     /// The spans of passwords in the configuration of an existing server.
-    pub passwords: Vec<Span>,
+    pub password_spans: Vec<Span>,
 }
 
 impl Compiled {
     /// The model, if there are no errors other than lints.
-    pub fn checked(&self) -> Option<Checked<Model>> {
+    pub fn checked_model(&self) -> Option<Checked<Model>> {
         Checked::new(self.model.clone()?, &self.diagnostics)
     }
 
     /// Takes the model out, without a copy, if there are no errors other than lints.
-    pub fn take_checked(&mut self) -> Option<Checked<Model>> {
+    pub fn take_checked_model(&mut self) -> Option<Checked<Model>> {
         Checked::new(self.model.take()?, &self.diagnostics)
     }
 
     /// Whether the file looks like a layer for other specs to extend: it has no deployments, lacks required keys, or
     /// uses undefined names.
-    pub(crate) fn is_incomplete(&self) -> bool {
+    pub(crate) fn looks_like_layer(&self) -> bool {
         let missing = [
             builtin::MISSING_KEY,
             builtin::UNSUPPORTED_FORMAT,
@@ -72,11 +72,11 @@ impl Compiled {
     }
 
     /// Renders custom templates in memory, without secrets, and adds their errors to the diagnostics.
-    pub fn try_templates(&mut self) {
+    pub fn check_custom_templates(&mut self) {
         if self.model.as_ref().is_none_or(|model| model.templates.is_empty()) {
             return;
         }
-        let Some(checked) = self.checked() else { return };
+        let Some(checked) = self.checked_model() else { return };
         let Err(errors) = render::render_all(&checked, &render::RenderOptions::default()) else { return };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);
         diagnostics.append(template_diagnostics(&errors));
@@ -84,28 +84,28 @@ impl Compiled {
     }
 
     /// The spans that reports must redact.
-    pub fn secrets(&self) -> Vec<Span> {
-        self.secrets_with(&Diagnostics::default())
+    pub fn secret_spans(&self) -> Vec<Span> {
+        self.secret_spans_with(&Diagnostics::default())
     }
 
-    /// The same as [`Compiled::secrets`], with those from additional diagnostics.
-    pub(crate) fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
+    /// The same as [`Compiled::secret_spans`], with those from additional diagnostics.
+    pub(crate) fn secret_spans_with(&self, extra: &Diagnostics) -> Vec<Span> {
         let secret = |diagnostic: &Diagnostic| {
             diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
         };
         let mut spans: Vec<Span> = self.diagnostics.iter().chain(extra.iter()).filter_map(secret).collect();
-        spans.extend(&self.passwords);
+        spans.extend(&self.password_spans);
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
         let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
         let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
         for (id, source) in self.sources.with_ids() {
             let is_template = templates.iter().any(|file| file.source == id);
             if self.version_note.is_some() {
-                spans.extend(secrets::in_conf(id, source));
+                spans.extend(secrets::secret_spans_in_conf(id, source));
             } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
                 spans.push(Sources::span(id, 0..source.text.len()));
             } else if !is_template {
-                spans.extend(secrets::in_layer(id, source));
+                spans.extend(secrets::secret_spans_in_layer(id, source));
             }
         }
         spans
@@ -126,19 +126,19 @@ pub(crate) fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
 pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
     let input = input::Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
     let mut compiled = input.compile(clock::today());
-    compiled.try_templates();
+    compiled.check_custom_templates();
     compiled
 }
 
 /// Compiles the spec at `path`; `today` decides which lint levels have expired.
-pub fn compile(path: &Path, reader: &dyn ReadText, today: Date) -> Compiled {
+pub fn compile(path: &Path, reader: &dyn FileReader, today: Date) -> Compiled {
     compile_modified(path, reader, today, |_| ())
 }
 
 /// Compiles the spec at `path` after applying `change` to its decoded form.
 pub(crate) fn compile_modified(
     path: &Path,
-    reader: &dyn ReadText,
+    reader: &dyn FileReader,
     today: Date,
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
@@ -151,11 +151,12 @@ pub(crate) fn compile_modified(
 fn compile_layers(
     mut layers: Layers,
     mut diagnostics: Diagnostics,
-    reader: Option<&dyn ReadText>,
+    reader: Option<&dyn FileReader>,
     today: Date,
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
-    let mut decoded = if layers.unreadable { None } else { spec::decode(&layers, &mut diagnostics) };
+    let mut decoded =
+        if layers.main_file_unreadable { None } else { spec::decode(&layers, &mut diagnostics) };
     decoded.as_mut().map(change);
     if let Some((spec, reader)) = decoded.as_ref().zip(reader) {
         spec::read_templates(spec, &mut layers, reader, &mut diagnostics);
@@ -173,7 +174,7 @@ fn compile_layers(
         sources: layers.sources,
         diagnostics: merge_duplicates(diagnostics),
         model,
-        unreadable: layers.unreadable,
+        unreadable: layers.main_file_unreadable,
         ..Compiled::default()
     }
 }
@@ -297,7 +298,7 @@ mod tests {
             "[profiles.u.config]\nrequirepass = \"hunter2\"\n",
         ] {
             let compiled = compile_example(&format!("{head}{extra}"), &[]);
-            let secrets = compiled.secrets();
+            let secrets = compiled.secret_spans();
             let options = PrintOptions { color: false, redact: &secrets };
             let text = report::human::render(&compiled.diagnostics, &compiled.sources, &options);
             assert!(compiled.diagnostics.has_errors() && !text.contains("hunter2"), "{text}");

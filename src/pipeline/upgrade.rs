@@ -16,22 +16,22 @@ struct VersionedGroup<'m> {
     /// Its name in reports.
     name: String,
     /// Its name in the spec.
-    key: &'m str,
-    is_sentinels: bool,
+    spec_key: &'m str,
+    is_sentinel_set: bool,
     engine: Engine,
     versions: VersionRange,
     /// Where the version is set.
-    span: Span,
+    version_span: Span,
 }
 
 fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
     let group = |key, is_sentinels, target: Target, span| VersionedGroup {
         name: if is_sentinels { SentinelSet::dir_name(key) } else { String::from(key) },
-        key,
-        is_sentinels,
+        spec_key: key,
+        is_sentinel_set: is_sentinels,
         engine: target.engine,
         versions: target.versions,
-        span,
+        version_span: span,
     };
     let servers = model
         .deployments
@@ -70,11 +70,11 @@ pub(crate) fn upgrade_edits(
     }
     let mut edits = Vec::new();
     for group in selected.iter().filter(|group| group.versions != versions) {
-        edits.push(Edit::Replace { span: group.span, text: format!("\"{versions}\"") });
+        edits.push(Edit::Replace { span: group.version_span, text: format!("\"{versions}\"") });
     }
     let Some(engine) = engine else { return Ok(edits) };
     let must_switch_together = |group: &&VersionedGroup<'_>| {
-        group.engine != engine && (group.is_sentinels || has_sentinels(model, group.key))
+        group.engine != engine && (group.is_sentinel_set || has_sentinels(model, group.spec_key))
     };
     let is_selected = |group: &VersionedGroup<'_>| selected.iter().any(|other| other.name == group.name);
     let (included, excluded): (Vec<&VersionedGroup<'_>>, Vec<&VersionedGroup<'_>>) =
@@ -88,14 +88,16 @@ pub(crate) fn upgrade_edits(
         ));
     }
     selected.retain(|group| group.engine != engine);
-    let sets =
-        model.sentinels.iter().filter(|set| selected.iter().any(|group| group.span == set.version_span));
+    let sets = model
+        .sentinels
+        .iter()
+        .filter(|set| selected.iter().any(|group| group.version_span == set.version_span));
     for span in sets.filter_map(|set| Some(set.spec.engine?.span)) {
         edits.push(Edit::Replace { span, text: format!("\"{engine}\"") });
     }
     for from in Engine::ALL {
-        let in_table = |group: &&VersionedGroup<'_>| !group.is_sentinels && group.engine == from;
-        let keys: Vec<&str> = selected.iter().copied().filter(in_table).map(|group| group.key).collect();
+        let in_table = |group: &&VersionedGroup<'_>| !group.is_sentinel_set && group.engine == from;
+        let keys: Vec<&str> = selected.iter().copied().filter(in_table).map(|group| group.spec_key).collect();
         if !keys.is_empty() {
             let moves_all = keys.len() == all.iter().filter(in_table).count();
             edits.extend(move_deployments(compiled, &keys, moves_all, from, engine)?);
@@ -138,8 +140,10 @@ fn has_sentinels(model: &Model, name: &str) -> bool {
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
 pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
     let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
-    let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets(), false));
-    let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets.clone(), true));
+    let remaining =
+        new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secret_spans(), false));
+    let fixed =
+        new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secret_spans.clone(), true));
     let batches = remaining.chain(fixed).map(|(diagnostics, sources, secrets, is_fixed)| {
         let new = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
         let diagnostics = new.map(|diagnostic| Diagnostic {
@@ -148,7 +152,12 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Upgrad
             fix: None,
             ..diagnostic.clone()
         });
-        UpgradeDiagnostics { diagnostics: diagnostics.collect(), sources: sources.clone(), secrets, is_fixed }
+        UpgradeDiagnostics {
+            diagnostics: diagnostics.collect(),
+            sources: sources.clone(),
+            secrets,
+            is_auto_fixable: is_fixed,
+        }
     });
     batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
 }

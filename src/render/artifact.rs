@@ -31,8 +31,8 @@ impl Artifact {
     }
 }
 
-pub(super) const PUBLIC_MODE: u32 = 0o644;
-pub(super) const GROUP_MODE: u32 = 0o640;
+pub(super) const WORLD_READABLE_MODE: u32 = 0o644;
+pub(super) const GROUP_READABLE_MODE: u32 = 0o640;
 pub(super) const PRIVATE_MODE: u32 = 0o600;
 pub(super) const SCRIPT_MODE: u32 = 0o755;
 
@@ -51,7 +51,7 @@ pub enum InstallPolicy {
 /// A secret that a file needs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretSlot {
-    pub secret: SecretRef,
+    pub reference: SecretRef,
     pub location: SecretLocation,
     /// Whether the rendered file contains the value. If not, `start.sh` adds it.
     pub filled: bool,
@@ -89,7 +89,7 @@ impl Serialize for SecretSlot {
         use serde::ser::SerializeStruct;
 
         let mut record = serializer.serialize_struct("SecretSlot", 3)?;
-        record.serialize_field("secret", &self.secret.to_string())?;
+        record.serialize_field("secret", &self.reference.to_string())?;
         record.serialize_field("place", &self.location.to_string())?;
         record.serialize_field("filled", &self.filled)?;
         record.end()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::servers::catalog::DirectiveGroup;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::conf::push_directive;
@@ -22,7 +22,7 @@ pub(super) fn push_line<A: AsRef<[u8]>>(
 
 /// Appends `# COMMENT` as a single line.
 pub(super) fn push_comment(text: &mut String, comment: &str) {
-    text.extend(["# ", &one_line(comment), "\n"]);
+    text.extend(["# ", &comment_text(comment), "\n"]);
 }
 
 /// A section of a configuration file. Sections are written in `Ord` order.

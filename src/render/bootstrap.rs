@@ -42,7 +42,7 @@ fn add(
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
         }
-        Err(error) => renderer.fail(location, error),
+        Err(error) => renderer.add_error(location, error),
     }
 }
 
@@ -65,7 +65,7 @@ pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<Stri
         text.push(' ');
         text.push_str(name);
         text.push('=');
-        text.push_str(&shell_word(value)?);
+        text.push_str(&quote_for_assignment(value)?);
     }
     text.push_str(" ;;\n");
     Ok(text)
@@ -73,7 +73,7 @@ pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<Stri
 
 /// Quotes a value for a shell assignment. Even plain words get quotes, because shellcheck reads `deployment=jobs` as
 /// a forgotten `$( )`.
-pub(super) fn shell_word(value: &str) -> Result<String, RenderErrorKind> {
+pub(super) fn quote_for_assignment(value: &str) -> Result<String, RenderErrorKind> {
     let unrepresentable = |cause: Unrepresentable| RenderErrorKind::unrepresentable(value, cause);
     let quoted = quote(value).map_err(unrepresentable)?;
     let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());

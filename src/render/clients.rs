@@ -3,7 +3,7 @@
 use minijinja::Value;
 use minijinja::value::Serde;
 
-use super::artifact::PUBLIC_MODE;
+use super::artifact::WORLD_READABLE_MODE;
 use super::data::PerUser;
 use super::renderer::Renderer;
 use crate::model::identifier;
@@ -13,16 +13,20 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     let model = renderer.model;
     for data in PerUser::all(model) {
         let path = format!("clients/python/{}.py", identifier(&data.user));
-        renderer.try_add_global(&path, PUBLIC_MODE, renderer.templates.render("clients/python.py.j2", &data));
+        renderer.try_add_global(
+            &path,
+            WORLD_READABLE_MODE,
+            renderer.templates.render("clients/python.py.j2", &data),
+        );
         for artifact in
-            model.templates.artifacts.iter().filter(|artifact| artifact.per == ArtifactScope::User)
+            model.templates.artifacts.iter().filter(|artifact| artifact.scope == ArtifactScope::User)
         {
             let path = format!("clients/{}/{}", data.user, artifact.path.value);
-            renderer.declare(path.clone(), artifact.path.span);
+            renderer.record_custom_path(path.clone(), artifact.path.span);
             renderer.try_add_global(
                 &path,
                 artifact.mode,
-                renderer.custom.render(&artifact.template, &Value::from(Serde(&data))),
+                renderer.custom_templates.render(&artifact.template, &Value::from(Serde(&data))),
             );
         }
     }

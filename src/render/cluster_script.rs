@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Deployment, Derivation, Shard, Slots};
 use crate::servers::catalog::acl;
 
-use super::bootstrap::{case_arm, client_binary, shell_word, tls_only};
+use super::bootstrap::{case_arm, client_binary, quote_for_assignment, tls_only};
 use super::endpoint::meet_address;
 use super::error::RenderErrorKind;
 use super::renderer::Renderer;
@@ -62,29 +62,31 @@ pub(super) fn script(
                 ("port", &number(node.port)),
                 ("meet_host", meet_host),
                 ("meet_port", &number(meet.port)),
-                ("meet_bus", &meet.bus.map(number).unwrap_or_default()),
+                ("meet_bus", &meet.bus_port.map(number).unwrap_or_default()),
                 ("shard", &number(shard.id.0)),
                 ("slots", &format_slots(&shard.slots)),
             ],
         )?);
     }
-    let replication_user = deployment.users.iter().find(|user| user.derived == Some(Derivation::Replication));
+    let replication_user =
+        deployment.users.iter().find(|user| user.derived_from == Some(Derivation::Replication));
     let data = ClusterScript {
-        spec: &one_line(&renderer.model.name),
-        deployment: &one_line(&deployment.name),
-        deployment_word: shell_word(&deployment.name)?,
+        spec: &comment_text(&renderer.model.name),
+        deployment: &comment_text(&deployment.name),
+        deployment_word: quote_for_assignment(&deployment.name)?,
         client: client_binary(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,
         arms,
         names,
-        migration: migration(deployment),
-        replication_user: replication_user.map_or(Ok(String::new()), |user| shell_word(&user.name.value))?,
+        migration: migration_subcommand(deployment),
+        replication_user: replication_user
+            .map_or(Ok(String::new()), |user| quote_for_assignment(&user.name.value))?,
     };
     renderer.templates.render(template, data)
 }
 
-fn migration(deployment: &Deployment) -> &'static str {
+fn migration_subcommand(deployment: &Deployment) -> &'static str {
     let target = &deployment.target;
     let is_supported = |sub: &&str| {
         acl::command(target.engine, "cluster", Some(sub))

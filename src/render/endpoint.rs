@@ -3,7 +3,7 @@
 use crate::model::{Deployment, Node, SettingValue};
 
 /// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
-pub(super) const BUS_OFFSET: u16 = 10_000;
+pub(super) const BUS_PORT_OFFSET: u16 = 10_000;
 
 /// The value of a port setting; `None` if it is unset, zero or out of range.
 pub(crate) fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {
@@ -12,11 +12,11 @@ pub(crate) fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> 
 
 /// The value of a string setting; `None` if it is unset or empty.
 pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
-    text(&deployment.setting(node, name)?.value)
+    first_arg_text(&deployment.setting(node, name)?.value)
 }
 
 /// The first argument of a value, unless it is empty or not UTF-8.
-pub(super) fn text(value: &SettingValue) -> Option<String> {
+pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
     let SettingValue::Value(value) = value else { return None };
     let args = value.to_args();
     let text = String::from_utf8(args.first()?.clone()).ok()?;
@@ -24,7 +24,7 @@ pub(super) fn text(value: &SettingValue) -> Option<String> {
 }
 
 /// On a node with a plaintext and a TLS port, the one that replication does not use.
-pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
+pub(super) fn non_replication_port(deployment: &Deployment, node: &Node) -> Option<u16> {
     let replication_port = deployment.replication_port(node);
     let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
     ports.into_iter().flatten().find(|port| *port != replication_port)
@@ -36,8 +36,8 @@ pub(crate) struct MeetAddress {
     /// The announced address; `None` if it is the host's address.
     pub(crate) address: Option<String>,
     pub(crate) port: u16,
-    /// `None` if it is the default, [`BUS_OFFSET`] above the port.
-    pub(crate) bus: Option<u16>,
+    /// `None` if it is the default, [`BUS_PORT_OFFSET`] above the port.
+    pub(crate) bus_port: Option<u16>,
 }
 
 /// The address at which other cluster nodes reach `node`. The `cluster-announce-*` settings take precedence. If the bus
@@ -50,10 +50,10 @@ pub(crate) fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress 
     let port = announced.unwrap_or(listening);
     let bus = setting("cluster-announce-bus-port")
         .or_else(|| setting("cluster-port"))
-        .or_else(|| listening.checked_add(BUS_OFFSET));
+        .or_else(|| listening.checked_add(BUS_PORT_OFFSET));
     MeetAddress {
         address: text_setting(deployment, node, "cluster-announce-ip"),
         port,
-        bus: bus.filter(|bus| port.checked_add(BUS_OFFSET) != Some(*bus)),
+        bus_port: bus.filter(|bus| port.checked_add(BUS_PORT_OFFSET) != Some(*bus)),
     }
 }

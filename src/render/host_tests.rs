@@ -16,7 +16,7 @@ const REPLICATED: &str = "[redis.s]\nversion = \"7.2\"\ntopology = \"replicated\
 fn model(spec: &str) -> Checked<Model> {
     let compiled = compile_example(spec, &[]);
     let titles: Vec<&str> = compiled.diagnostics.iter().map(|diagnostic| diagnostic.title.as_str()).collect();
-    compiled.checked().unwrap_or_else(|| panic!("{titles:?}"))
+    compiled.checked_model().unwrap_or_else(|| panic!("{titles:?}"))
 }
 
 fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<RenderErrorKind>> {
@@ -24,7 +24,7 @@ fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<RenderErrorKind>> {
     render_all(&model(spec), &options).map_err(|errors| errors.into_iter().map(|error| error.kind).collect())
 }
 
-fn text(spec: &str, path: &str) -> String {
+fn rendered_text(spec: &str, path: &str) -> String {
     let model = model(&format!("{HOSTS}{spec}"));
     let artifact = render_file(&model, &RenderOptions::default(), path).unwrap();
     String::from_utf8(artifact.unwrap_or_else(|| panic!("no {path}")).bytes.to_vec()).unwrap()
@@ -36,31 +36,31 @@ fn lines_for(unit: &str, keys: &[&str]) -> Vec<String> {
     unit.lines().filter(wanted).map(str::to_owned).collect()
 }
 
-fn unit(extra: &str, keys: &[&str]) -> Vec<String> {
-    lines_for(&text(&format!("{STANDALONE}{extra}"), "s/a/redis-s-6379.service"), keys)
+fn unit_lines(extra: &str, keys: &[&str]) -> Vec<String> {
+    lines_for(&rendered_text(&format!("{STANDALONE}{extra}"), "s/a/redis-s-6379.service"), keys)
 }
 
-const NONE: [&str; 0] = [];
+const NO_LINES: [&str; 0] = [];
 
 #[test]
 fn service_type_depends_on_supervised_and_daemonize() {
     let keys = ["Type", "PIDFile", "TimeoutStartSec"];
-    assert_eq!(unit("", &keys), ["Type=exec"]);
+    assert_eq!(unit_lines("", &keys), ["Type=exec"]);
     let notify = ["Type=notify", "TimeoutStartSec=infinity"];
-    assert_eq!(unit("config.supervised = \"systemd\"\n", &keys), notify);
-    assert_eq!(unit("config.supervised = \"auto\"\nconfig.daemonize = true\n", &keys), notify);
+    assert_eq!(unit_lines("config.supervised = \"systemd\"\n", &keys), notify);
+    assert_eq!(unit_lines("config.supervised = \"auto\"\nconfig.daemonize = true\n", &keys), notify);
     let without_systemd = "config.supervised = \"auto\"\nbuild = { systemd = false }\n";
-    assert_eq!(unit(without_systemd, &keys), ["Type=exec"]);
-    assert_eq!(unit("config.daemonize = true\n", &keys), ["Type=forking", "TimeoutStartSec=infinity"]);
+    assert_eq!(unit_lines(without_systemd, &keys), ["Type=exec"]);
+    assert_eq!(unit_lines("config.daemonize = true\n", &keys), ["Type=forking", "TimeoutStartSec=infinity"]);
     let pidfile = "config.daemonize = true\nconfig.pidfile = \"/var/run/redis/s.pid\"\n";
     let forking = ["Type=forking", "TimeoutStartSec=infinity", "PIDFile=/run/redis/s.pid"];
-    assert_eq!(unit(pidfile, &keys), forking);
+    assert_eq!(unit_lines(pidfile, &keys), forking);
 }
 
 #[test]
 fn sandbox_allows_paths_needed_at_startup() {
     let keys = ["ProtectHome", "PrivateTmp"];
-    assert_eq!(unit("", &keys), ["ProtectHome=yes", "PrivateTmp=yes"]);
+    assert_eq!(unit_lines("", &keys), ["ProtectHome=yes", "PrivateTmp=yes"]);
     for (extra, home, tmp) in [
         ("install-dir = \"/home/deploy/cw\"\n", "read-only", "yes"),
         ("install-dir = \"/var/tmp/cw\"\n", "yes", "no"),
@@ -74,34 +74,34 @@ fn sandbox_allows_paths_needed_at_startup() {
         ),
     ] {
         let expected = [format!("ProtectHome={home}"), format!("PrivateTmp={tmp}")];
-        assert_eq!(unit(extra, &keys), expected, "{extra}");
+        assert_eq!(unit_lines(extra, &keys), expected, "{extra}");
     }
     let memcached =
         "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nservice = { program = \"/home/x/memcached\" }\n";
-    let unit = text(memcached, "m/a/memcached-m-11211.service");
+    let unit = rendered_text(memcached, "m/a/memcached-m-11211.service");
     assert_eq!(lines_for(&unit, &keys), ["ProtectHome=read-only", "PrivateTmp=yes"]);
 }
 
 #[test]
 fn stop_timeout_allows_saving() {
     let keys = ["TimeoutStopSec"];
-    assert_eq!(unit("", &keys), ["TimeoutStopSec=infinity"]);
-    assert_eq!(unit("config.save = []\n", &keys), NONE);
-    assert_eq!(unit("config.shutdown-on-sigterm = \"nosave\"\n", &keys), NONE);
+    assert_eq!(unit_lines("", &keys), ["TimeoutStopSec=infinity"]);
+    assert_eq!(unit_lines("config.save = []\n", &keys), NO_LINES);
+    assert_eq!(unit_lines("config.shutdown-on-sigterm = \"nosave\"\n", &keys), NO_LINES);
     let forced = "config.save = []\nconfig.shutdown-on-sigterm = \"save force\"\n";
-    assert_eq!(unit(forced, &keys), ["TimeoutStopSec=infinity"]);
+    assert_eq!(unit_lines(forced, &keys), ["TimeoutStopSec=infinity"]);
     let slow = "config.save = []\nconfig.shutdown-timeout = 300\n";
-    assert_eq!(unit(slow, &keys), ["TimeoutStopSec=330"]);
+    assert_eq!(unit_lines(slow, &keys), ["TimeoutStopSec=330"]);
 }
 
 #[test]
 fn file_limit_covers_clients_and_cluster_links() {
     let keys = ["LimitNOFILE"];
-    assert_eq!(unit("config.maxclients = 50000\n", &keys), ["LimitNOFILE=50032"]);
-    assert_eq!(unit("config.maxclients = 10\n", &keys), ["LimitNOFILE=1024"]);
+    assert_eq!(unit_lines("config.maxclients = 50000\n", &keys), ["LimitNOFILE=50032"]);
+    assert_eq!(unit_lines("config.maxclients = 10\n", &keys), ["LimitNOFILE=1024"]);
     let cluster = "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\n\
                    shards = 3\nreplicas = 0\nsurvives = \"nothing\"\nport = 7000\n";
-    let unit = text(cluster, "c/a-7000/redis-c-7000.service");
+    let unit = rendered_text(cluster, "c/a-7000/redis-c-7000.service");
     assert_eq!(lines_for(&unit, &keys), ["LimitNOFILE=10036"]);
 }
 
@@ -109,10 +109,10 @@ fn file_limit_covers_clients_and_cluster_links() {
 fn configured_dirs_are_writable() {
     let keys =
         ["StateDirectory", "RuntimeDirectory", "RuntimeDirectoryPreserve", "ReadWritePaths", "ProtectHome"];
-    assert_eq!(unit("", &keys), ["StateDirectory=redis/s-6379", "ProtectHome=yes"]);
+    assert_eq!(unit_lines("", &keys), ["StateDirectory=redis/s-6379", "ProtectHome=yes"]);
     let extra = "data-dir = \"/srv/redis data\"\nconfig.unixsocket = \"/run/redis/s.sock\"\n\
                 config.logfile = \"/var/log/redis/s.log\"\nconfig.tls-ca-cert-file = \"/home/ca.pem\"\n";
-    let lines = unit(extra, &keys);
+    let lines = unit_lines(extra, &keys);
     assert_eq!(
         lines,
         [
@@ -122,16 +122,18 @@ fn configured_dirs_are_writable() {
             "ProtectHome=read-only",
         ]
     );
-    let start = unit(extra, &["ExecStart"]);
+    let start = unit_lines(extra, &["ExecStart"]);
     assert_eq!(start, ["ExecStart=/usr/bin/redis-server \"/srv/redis data/redis.conf\""]);
 }
 
 #[test]
 fn low_ports_and_modules_relax_the_sandbox() {
     let keys = ["AmbientCapabilities", "CapabilityBoundingSet", "MemoryDenyWriteExecute"];
-    assert_eq!(unit("", &keys), ["CapabilityBoundingSet=", "MemoryDenyWriteExecute=yes"]);
-    let text =
-        text(&format!("{STANDALONE}port = 80\nbuild = {{ modules = true }}\n"), "s/a/redis-s-80.service");
+    assert_eq!(unit_lines("", &keys), ["CapabilityBoundingSet=", "MemoryDenyWriteExecute=yes"]);
+    let text = rendered_text(
+        &format!("{STANDALONE}port = 80\nbuild = {{ modules = true }}\n"),
+        "s/a/redis-s-80.service",
+    );
     let low = ["AmbientCapabilities=CAP_NET_BIND_SERVICE", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE"];
     assert_eq!(lines_for(&text, &keys), low);
 }
@@ -141,7 +143,7 @@ fn unit_uses_declared_user_binary_and_install_dir() {
     let keys = ["User", "Group", "ExecStartPre", "ExecStart"];
     let extra = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", program = \"/opt/redis/redis-server\" }\n";
     assert_eq!(
-        unit(extra, &keys),
+        unit_lines(extra, &keys),
         [
             "User=svc",
             "ExecStartPre=/opt/caches/a/start.sh",
@@ -154,7 +156,7 @@ fn unit_uses_declared_user_binary_and_install_dir() {
 fn memcached_unit_reflects_its_options() {
     let spec = "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\", \"b\", \"c\"]\nport = 90\n\
                 config = { conn-limit = 9000, lock-memory = true, pidfile = \"/run/m/x.pid\", daemon = true }\n";
-    let unit = text(spec, "m/a/memcached-m-90.service");
+    let unit = rendered_text(spec, "m/a/memcached-m-90.service");
     let keys =
         ["Type", "PIDFile", "User", "LimitNOFILE", "LimitMEMLOCK", "RuntimeDirectory", "AmbientCapabilities"];
     assert_eq!(
@@ -169,7 +171,7 @@ fn memcached_unit_reflects_its_options() {
             "AmbientCapabilities=CAP_NET_BIND_SERVICE",
         ]
     );
-    let root = text(&format!("{spec}service.user = \"root\"\n"), "m/a/memcached-m-90.service");
+    let root = rendered_text(&format!("{spec}service.user = \"root\"\n"), "m/a/memcached-m-90.service");
     assert!(lines_for(&root, &["ExecStart"])[0].ends_with(" --user=root"), "{root}");
 }
 
@@ -178,18 +180,18 @@ fn memcached_unit_reflects_its_options() {
 fn sysconfig_yields_the_same_arguments_as_argv() {
     let spec = "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\", \"b\", \"c\"]\n\
                 config = { user = \"www\", conn-limit = 9000, memory-limit = 100, threads = 2, D = \"'\" }\n";
-    let file = EnvFile::parse(text(spec, "m/a/memcached.sysconfig"));
+    let file = EnvFile::parse(rendered_text(spec, "m/a/memcached.sysconfig"));
     assert_eq!(file.errors(), []);
-    let value = |name: &str| file.get(name).unwrap().value.lossy().into_owned();
+    let value = |name: &str| file.get(name).unwrap().value.to_string_lossy().into_owned();
     let mut words = vec![
         format!("--port={}", value("PORT")),
         format!("--user={}", value("USER")),
         format!("--memory-limit={}", value("CACHESIZE")),
         format!("--conn-limit={}", value("MAXCONN")),
     ];
-    words.extend(file.get("OPTIONS").unwrap().words.iter().map(|word| word.lossy().into_owned()));
+    words.extend(file.get("OPTIONS").unwrap().words.iter().map(|word| word.to_string_lossy().into_owned()));
     words.sort();
-    let argv = text(spec, "m/a/memcached.argv");
+    let argv = rendered_text(spec, "m/a/memcached.argv");
     let mut args: Vec<&str> = argv.lines().collect();
     args.sort_unstable();
     assert_eq!(words, args);
@@ -225,9 +227,9 @@ fn kernel_settings_are_the_same_for_all_servers_of_a_machine() {
 
 #[test]
 fn huge_pages_are_mentioned_only_without_disable_thp() {
-    assert!(!text(STANDALONE, "s/a/sysctl.conf").contains("hugepage"));
+    assert!(!rendered_text(STANDALONE, "s/a/sysctl.conf").contains("hugepage"));
     let enabled = format!("{STANDALONE}config.disable-thp = false\n");
-    assert!(text(&enabled, "s/a/sysctl.conf").contains("hugepage"));
+    assert!(rendered_text(&enabled, "s/a/sysctl.conf").contains("hugepage"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::renderer::Renderer;
 use crate::model::{AnyNode, Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 use crate::spec::{McpSpec, SecretRef};
 
-const MODE: u32 = 0o644;
+const FILE_MODE: u32 = 0o644;
 /// The server defaults of `maxclients` and `min-replicas-max-lag`.
 const DEFAULT_MAX_CLIENTS: i64 = 10_000;
 const DEFAULT_MAX_LAG_SECONDS: i64 = 10;
@@ -16,7 +16,7 @@ const REDIS_MCP: &str = "redis-mcp-server==0.5.1";
 pub(super) fn emit(renderer: &mut Renderer<'_>) {
     let model = renderer.model;
     if let Some(spec) = &model.mcp {
-        renderer.add_global(".mcp.json", MODE, format!("{:#}\n", mcp(model, spec)));
+        renderer.add_global(".mcp.json", FILE_MODE, format!("{:#}\n", mcp_config(model, spec)));
     }
     if !model.monitoring {
         return;
@@ -29,26 +29,30 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     };
     for exporter in ["redis", "sentinel", "memcached"] {
         let nodes = AnyNode::all(model).filter(|node| kind(node) == exporter);
-        let targets: Value = nodes.map(|node| target(model, &node)).collect();
-        renderer.add_global(&format!("monitoring/{exporter}-targets.json"), MODE, format!("{targets:#}\n"));
+        let targets: Value = nodes.map(|node| scrape_target(model, &node)).collect();
+        renderer.add_global(
+            &format!("monitoring/{exporter}-targets.json"),
+            FILE_MODE,
+            format!("{targets:#}\n"),
+        );
     }
     let data = json!({
         "spec": model.name,
-        "deployments": model.deployments.iter().map(|deployment| thresholds(model, deployment)).collect::<Value>(),
+        "deployments": model.deployments.iter().map(|deployment| alert_parameters(model, deployment)).collect::<Value>(),
         "memcached": !model.memcached.is_empty(),
     });
     for file in ["rules.yml", "dashboard.json"] {
         let path = format!("monitoring/{file}");
         renderer.try_add_global(
             &path,
-            MODE,
+            FILE_MODE,
             renderer.templates.render(&format!("integrations/{file}.j2"), &data),
         );
     }
 }
 
 /// A node's entry for Prometheus's `file_sd_configs`. The alerting rules and the dashboard rely on its labels.
-fn target(model: &Model, node: &AnyNode<'_>) -> Value {
+fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
     let scheme = match node {
         AnyNode::Memcached(..) => "",
         _ if node.tls().is_some() => "rediss://",
@@ -63,7 +67,7 @@ fn target(model: &Model, node: &AnyNode<'_>) -> Value {
 }
 
 /// What the alerts of a deployment depend on.
-fn thresholds(model: &Model, deployment: &Deployment) -> Value {
+fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
     let nodes = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
     let has_policy = |prefix| {
         nodes()
@@ -76,8 +80,9 @@ fn thresholds(model: &Model, deployment: &Deployment) -> Value {
         .filter(|index| deployment.topology.primary_and_shard(*index).0 != *index)
         .count();
     let sentinels = model.sentinels.iter().find_map(|set| {
-        let (.., watch) = model.watches(set).find(|(watched, ..)| watched.name == deployment.name)?;
-        let needed = usize::try_from(watch.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
+        let (.., monitor) =
+            model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
+        let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
         Some(json!({ "folder": super::sentinel_conf::dir_name(set), "needed": needed }))
     });
     json!({
@@ -93,7 +98,7 @@ fn thresholds(model: &Model, deployment: &Deployment) -> Value {
     })
 }
 
-fn mcp(model: &Model, spec: &McpSpec) -> Value {
+fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
     let dir = spec.folder.as_ref().map_or(".", |dir| &dir.value);
     let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", dir] } });
     for deployment in &model.deployments {

@@ -7,11 +7,11 @@ use serde::Serialize;
 use crate::model::{Model, SentinelSet};
 
 use super::MANIFEST;
-use super::artifact::{Artifact, InstallPolicy, PUBLIC_MODE, SecretSlot};
+use super::artifact::{Artifact, InstallPolicy, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::sha256_hex;
 
 /// The version of the manifest's own format. Adding fields does not change it.
-pub(super) const FORMAT: u32 = 1;
+pub(super) const FORMAT_VERSION: u32 = 1;
 
 /// Engine and version of each deployment and sentinel set, by the directory of its files.
 pub(super) type Versions = BTreeMap<String, String>;
@@ -57,14 +57,18 @@ pub(super) fn render(model: &Model, files: &[Artifact]) -> Artifact {
         node: file.node.as_ref().map(|node| node.0.as_str()),
         secrets: &file.secrets,
     });
-    let manifest =
-        Manifest { format: FORMAT, spec: &model.name, versions: versions(model), files: files.collect() };
+    let manifest = Manifest {
+        format: FORMAT_VERSION,
+        spec: &model.name,
+        versions: versions(model),
+        files: files.collect(),
+    };
     let json = serde_json::to_string_pretty(&manifest).expect("all keys are strings");
     Artifact {
         path: MANIFEST.to_owned(),
         bytes: (json + "\n").into(),
         install: InstallPolicy::Replace,
-        mode: PUBLIC_MODE,
+        mode: WORLD_READABLE_MODE,
         deployment: String::new(),
         node: None,
         secrets: Vec::new(),

@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Memcached, Node};
 use crate::servers::catalog::memcached::{self as catalog, OptionSyntax, OptionValue};
 use crate::servers::text::argv::{write_lines, write_option, write_sub_options};
 use crate::servers::text::memcached_conf::write_line;
 
-use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::{memcached_unit, sysconfig};
@@ -28,28 +28,34 @@ struct MemcachedConfContext<'a> {
 /// Adds the files of every server of a deployment.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
     let dir = deployment.name.value.as_str();
-    let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(dir));
     for node in &deployment.nodes {
         let conf = FileLocation { dir, node: Some(&node.id), file: "memcached.conf" };
         let argv = FileLocation { file: "memcached.argv", ..conf };
         let args = match arguments(node) {
             Ok(args) => args,
             Err(error) => {
-                renderer.fail(argv, error);
+                renderer.add_error(argv, error);
                 continue;
             }
         };
         match write_lines(&args) {
             Ok(text) => {
-                renderer.add(argv, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
+                renderer.add(
+                    argv,
+                    InstallPolicy::Replace,
+                    WORLD_READABLE_MODE,
+                    text.into_bytes(),
+                    Vec::new(),
+                );
             }
-            Err(cause) => renderer.fail(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
+            Err(cause) => renderer.add_error(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
         }
         let text = debian_lines(&args).and_then(|options| {
             let data = MemcachedConfContext {
                 spec: &spec,
                 deployment: &name,
-                node: &one_line(&node.id.0),
+                node: &comment_text(&node.id.0),
                 options: &options,
                 has_user: node.overrides.get("user").is_some(),
             };
@@ -57,14 +63,20 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
         });
         match text {
             Ok(text) => {
-                renderer.add(conf, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
+                renderer.add(
+                    conf,
+                    InstallPolicy::Replace,
+                    WORLD_READABLE_MODE,
+                    text.into_bytes(),
+                    Vec::new(),
+                );
             }
-            Err(error) => renderer.fail(conf, error),
+            Err(error) => renderer.add_error(conf, error),
         }
         let unit = memcached_unit::file_name(deployment, node);
         let others = [
             (unit.as_str(), memcached_unit::render_unit(renderer, deployment, node, &args)),
-            ("memcached.sysconfig", sysconfig::text(renderer, deployment, node, &args)),
+            ("memcached.sysconfig", sysconfig::render_sysconfig(renderer, deployment, node, &args)),
         ];
         for (file, text) in others {
             let location = FileLocation { file, ..conf };
@@ -73,19 +85,19 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
                     renderer.add(
                         location,
                         InstallPolicy::Replace,
-                        PUBLIC_MODE,
+                        WORLD_READABLE_MODE,
                         text.into_bytes(),
                         Vec::new(),
                     );
                 }
-                Err(error) => renderer.fail(location, error),
+                Err(error) => renderer.add_error(location, error),
             }
         }
     }
 }
 
-pub(super) fn value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
-    node.overrides.get(name)?.text()
+pub(super) fn option_value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
+    node.overrides.get(name)?.first_arg()
 }
 
 /// The command line: one argument per option, sorted by name. Extended (`-o`) options share one argument, which
@@ -107,14 +119,14 @@ fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
                 let count = value.and_then(|value| value.parse().ok()).unwrap_or(1);
                 args.extend(std::iter::repeat_n(format!("--{long}"), count));
             }
-            Some(OptionSyntax::Flag { long: Some(long), .. }) => args.push(flag(long, value)?),
-            None => args.push(flag(name, value)?),
+            Some(OptionSyntax::Flag { long: Some(long), .. }) => args.push(long_option(long, value)?),
+            None => args.push(long_option(name, value)?),
         }
     }
     if !extended.is_empty() {
         let joined = write_sub_options(&extended)
             .map_err(|cause| RenderErrorKind::unrepresentable("extended", cause))?;
-        args.push(flag("extended", Some(&joined))?);
+        args.push(long_option("extended", Some(&joined))?);
     }
     Ok(args)
 }
@@ -129,7 +141,7 @@ fn is_counter(option: &catalog::MemcachedOption) -> bool {
     option.revisions.iter().any(|facts| facts.value == OptionValue::Counter)
 }
 
-fn flag(long: &str, value: Option<&str>) -> Result<String, RenderErrorKind> {
+fn long_option(long: &str, value: Option<&str>) -> Result<String, RenderErrorKind> {
     write_option(long, value).map_err(|cause| RenderErrorKind::unrepresentable(long, cause))
 }
 

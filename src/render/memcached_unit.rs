@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Memcached, Node, Service};
 use crate::servers::text::systemd::{escape_value, quote_exec};
 
 use super::error::RenderErrorKind;
-use super::memcached::value;
+use super::memcached::option_value;
 use super::renderer::Renderer;
 use super::unit::{FIRST_UNPRIVILEGED_PORT, Privileges, unit_name};
 use super::unit_dirs::{UnitDirs, normalize, parent};
@@ -58,27 +58,27 @@ pub(super) fn render_unit(
         start.push_str(&quote_exec(arg).map_err(unrepresentable(arg))?);
     }
     // memcached refuses to run as root without this option.
-    if matches!(deployment.service.user.as_str(), "root" | "0") && value(node, "user").is_none() {
+    if matches!(deployment.service.user.as_str(), "root" | "0") && option_value(node, "user").is_none() {
         start.push_str(" --user=root");
     }
-    let pid_file = value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
+    let pid_file = option_value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
     let connections =
-        value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
+        option_value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
     let has_option = |name: &str| node.overrides.get(name).is_some();
     let read_paths =
         node.overrides.arguments().filter_map(|(_, value)| value).filter(|value| value.starts_with('/'));
     let read_paths = read_paths.map(str::to_owned);
     let read_paths = read_paths.chain([deployment.service.binary.clone()]);
-    let description = format!("memcached {} on port {}", one_line(&deployment.name), node.port);
+    let description = format!("memcached {} on port {}", comment_text(&deployment.name), node.port);
     let unit = file_name(deployment, node);
-    let (spec, name) = (one_line(&renderer.model.name), one_line(&deployment.name));
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&deployment.name));
     let description = escape_value(&description).map_err(unrepresentable("the description"))?;
     let pid_file = pid_file.transpose().map_err(unrepresentable("pidfile"))?;
     let dirs = UnitDirs::new(None, written_dirs(node), read_paths).map_err(unrepresentable("a path"))?;
     let data = MemcachedUnit {
         file: &unit,
         spec: &spec,
-        node: &one_line(&node.id.0),
+        node: &comment_text(&node.id.0),
         deployment: &name,
         description: &description,
         daemon: has_option("daemon"),

@@ -46,7 +46,7 @@ pub(crate) use endpoint::{meet_address, port_setting, text_setting};
 pub use error::RenderError;
 pub(crate) use secret::password_hash;
 pub use secret::{Secret, SecretSource};
-pub(crate) use server_conf::conf_file;
+pub(crate) use server_conf::conf_file_name;
 pub use templates::FILTERS;
 pub(crate) use templates::environment;
 pub(crate) use users_acl::password_index;

@@ -16,13 +16,13 @@ use super::{Layout, RenderOptions, conflicts};
 pub(super) struct Renderer<'a> {
     pub(super) model: &'a Model,
     pub(super) templates: BuiltInTemplates,
-    pub(super) custom: CustomRenderer<'a>,
-    pub(super) resolver: SecretResolver<'a>,
+    pub(super) custom_templates: CustomRenderer<'a>,
+    pub(super) secret_resolver: SecretResolver<'a>,
     files: Vec<Artifact>,
     hosts: Option<NodeHosts<'a>>,
     errors: Vec<RenderError>,
     /// The paths of declared artifacts, and where each is declared.
-    declared: Vec<(String, Span)>,
+    custom_paths: Vec<(String, Span)>,
 }
 
 /// The host of each node, by deployment directory and node. Only used for the host layout.
@@ -47,11 +47,11 @@ impl<'a> Renderer<'a> {
         Ok(Renderer {
             model,
             templates: BuiltInTemplates::new().map_err(failed)?,
-            custom: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
-            resolver: SecretResolver(options.secrets),
+            custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
+            secret_resolver: SecretResolver(options.secrets),
             files: Vec::new(),
             hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
-            declared: Vec::new(),
+            custom_paths: Vec::new(),
             errors: Vec::new(),
         })
     }
@@ -83,7 +83,7 @@ impl<'a> Renderer<'a> {
         let names = [Some(location.dir), location.node.map(|node| node.0.as_str()), self.host(location)];
         for name in names.into_iter().flatten() {
             if !is_safe_name(name) {
-                return self.fail(location, RenderErrorKind::UnsafeName { name: name.to_owned() });
+                return self.add_error(location, RenderErrorKind::UnsafeName { name: name.to_owned() });
             }
         }
         let mode = if secrets.iter().any(|slot| slot.filled) { PRIVATE_MODE } else { mode };
@@ -120,21 +120,21 @@ impl<'a> Renderer<'a> {
     ) {
         match rendered {
             Ok(text) => self.add_global(path, mode, text),
-            Err(kind) => self.fail_global(path, kind),
+            Err(kind) => self.add_global_error(path, kind),
         }
     }
 
-    pub(super) fn fail_global(&mut self, path: &str, kind: RenderErrorKind) {
+    pub(super) fn add_global_error(&mut self, path: &str, kind: RenderErrorKind) {
         let (artifact, deployment) = (path.to_owned(), String::new());
         self.errors.push(RenderError { artifact, deployment, node: None, kind });
     }
 
     /// Records where the spec declares a path, for reporting conflicts.
-    pub(super) fn declare(&mut self, path: String, span: Span) {
-        self.declared.push((path, span));
+    pub(super) fn record_custom_path(&mut self, path: String, span: Span) {
+        self.custom_paths.push((path, span));
     }
 
-    pub(super) fn fail(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
+    pub(super) fn add_error(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: self.path(location),
             deployment: location.dir.to_owned(),
@@ -144,7 +144,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Adds an error in a file that every node of a deployment has, once.
-    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
+    pub(super) fn add_error_for_all_nodes(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: match self.hosts {
                 Some(_) => format!("*/{}/*/{}", location.dir, location.file),
@@ -160,7 +160,7 @@ impl<'a> Renderer<'a> {
     pub(super) fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
         self.files.sort_by(|a, b| a.path.cmp(&b.path));
         let host_dirs = self.hosts.iter().flat_map(|hosts| hosts.0.values().copied()).collect();
-        self.errors.extend(conflicts::find(&self.files, &self.declared, &host_dirs));
+        self.errors.extend(conflicts::find(&self.files, &self.custom_paths, &host_dirs));
         if self.errors.is_empty() { Ok(self.files) } else { Err(self.errors) }
     }
 }

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::Deployment;
 
-use super::bootstrap::{case_arm, client_binary, shell_word, tls_only};
+use super::bootstrap::{case_arm, client_binary, quote_for_assignment, tls_only};
 use super::error::RenderErrorKind;
 use super::renderer::Renderer;
 
@@ -48,9 +48,9 @@ pub(super) fn script(
         )?);
     }
     let data = ReplicasScript {
-        spec: &one_line(&renderer.model.name),
-        deployment: &one_line(&deployment.name),
-        deployment_word: shell_word(&deployment.name)?,
+        spec: &comment_text(&renderer.model.name),
+        deployment: &comment_text(&deployment.name),
+        deployment_word: quote_for_assignment(&deployment.name)?,
         client: client_binary(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,

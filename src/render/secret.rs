@@ -34,12 +34,12 @@ impl SecretResolver<'_> {
     }
 
     /// Returns the value if secrets are rendered, and the slot for the manifest.
-    pub(super) fn fill(
+    pub(super) fn resolve(
         self,
         reference: &SecretRef,
         location: SecretLocation,
     ) -> Result<(Option<Secret>, SecretSlot), RenderErrorKind> {
-        let slot = |filled| SecretSlot { secret: reference.clone(), location: location.clone(), filled };
+        let slot = |filled| SecretSlot { reference: reference.clone(), location: location.clone(), filled };
         match self.0 {
             None => Ok((None, slot(false))),
             // An empty password counts as missing: it would leave a server open to everyone.
@@ -81,7 +81,8 @@ mod tests {
     fn rejects_empty_secrets_and_trailing_carriage_returns() {
         let fill = |source: &FixedSecret| {
             let reference = SecretRef::Env("P".to_owned());
-            SecretResolver(Some(source)).fill(&reference, SecretLocation::Directive("requirepass".to_owned()))
+            SecretResolver(Some(source))
+                .resolve(&reference, SecretLocation::Directive("requirepass".to_owned()))
         };
         assert!(matches!(fill(&FixedSecret("")), Err(RenderErrorKind::MissingSecret { .. })));
         assert!(matches!(fill(&FixedSecret("x\r")), Err(RenderErrorKind::CarriageReturn { .. })));

@@ -22,7 +22,7 @@ pub(super) struct SentinelLines {
 
 impl SentinelLines {
     /// Adds the lines of a setting. `name` is the master name, for settings of one deployment.
-    pub(super) fn setting(
+    pub(super) fn push_setting(
         &mut self,
         resolver: SecretResolver<'_>,
         setting: &Setting,
@@ -30,23 +30,23 @@ impl SentinelLines {
     ) -> Result<(), RenderErrorKind> {
         let prefix: Vec<&str> = std::iter::once(setting.name.as_str()).chain(name).collect();
         if let Some(secret) = setting.secret() {
-            return self.secret(resolver, &prefix, secret);
+            return self.push_secret(resolver, &prefix, secret);
         }
         for args in setting.lines() {
             let words: Vec<&str> = prefix.iter().copied().chain(args.iter().map(String::as_str)).collect();
-            self.words(&words)?;
+            self.push_args(&words)?;
         }
         Ok(())
     }
 
-    pub(super) fn words(&mut self, words: &[&str]) -> Result<(), RenderErrorKind> {
+    pub(super) fn push_args(&mut self, words: &[&str]) -> Result<(), RenderErrorKind> {
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
         let option = words.first().copied().unwrap_or_default();
-        self.line(&args, &format!("sentinel {option}"), None)
+        self.push_checked_line(&args, &format!("sentinel {option}"), None)
     }
 
     /// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
-    pub(super) fn secret(
+    pub(super) fn push_secret(
         &mut self,
         resolver: SecretResolver<'_>,
         prefix: &[&str],
@@ -54,7 +54,7 @@ impl SentinelLines {
     ) -> Result<(), RenderErrorKind> {
         let location = SecretLocation::Sentinel(prefix.join(" "));
         let what = location.to_string();
-        let (secret, slot) = resolver.fill(reference, location)?;
+        let (secret, slot) = resolver.resolve(reference, location)?;
         self.secrets.push(slot);
         let Some(secret) = secret else {
             push_comment(&mut self.text, &format!("{what}: secret {reference}, left out"));
@@ -62,10 +62,10 @@ impl SentinelLines {
         };
         let mut args: Vec<Vec<u8>> = prefix.iter().map(|word| word.as_bytes().to_vec()).collect();
         args.push(secret.0);
-        self.line(&args, &what, Some(reference))
+        self.push_checked_line(&args, &what, Some(reference))
     }
 
-    fn line(
+    fn push_checked_line(
         &mut self,
         args: &[Vec<u8>],
         what: &str,

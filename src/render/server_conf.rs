@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Deployment, Origin, Setting, SettingValue, Settings};
 use crate::servers::catalog::{Engine, SettingOwner, Target, Version};
 use crate::servers::text::Unrepresentable;
@@ -11,7 +11,7 @@ use crate::servers::text::sentinel::survives_rewrite;
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{GROUP_MODE, InstallPolicy, SecretLocation, SecretSlot};
+use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::block::{ConfBlock, ConfSection, push_comment, push_line};
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
@@ -32,45 +32,47 @@ struct ServerConf<'a> {
 /// Adds the configuration file of every node of a deployment.
 pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) {
     let engine = deployment.target.engine;
-    let file = conf_file(engine);
+    let file = conf_file_name(engine);
     let dir = deployment.name.value.as_str();
     let rewrite = RewriteQuoting::for_target(&deployment.target);
-    let options = WriteOptions { resolver: renderer.resolver, rewrite };
-    let (shared, errors) = block(&deployment.shared, options);
+    let options = WriteOptions { resolver: renderer.secret_resolver, rewrite_quoting: rewrite };
+    let (shared, errors) = render_block(&deployment.shared_settings, options);
     for error in errors {
-        renderer.fail_all(FileLocation { dir, node: None, file }, error);
+        renderer.add_error_for_all_nodes(FileLocation { dir, node: None, file }, error);
     }
-    let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(dir));
     for node in &deployment.nodes {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (overrides, errors) = block(&node.overrides, options);
+        let (overrides, errors) = render_block(&node.overrides, options);
         for error in errors {
-            renderer.fail(location, error);
+            renderer.add_error(location, error);
         }
         let (directives, secrets) = shared.render_with(&overrides);
         start_script::emit(renderer, deployment, node, &secrets);
         let data = ServerConf {
             spec: &spec,
             deployment: &name,
-            node: &one_line(&node.id.0),
+            node: &comment_text(&node.id.0),
             file,
             directives: &directives,
         };
         match renderer.templates.render("redis.conf.j2", data) {
-            Ok(text) => renderer.add(location, InstallPolicy::Merge, GROUP_MODE, text.into_bytes(), secrets),
-            Err(error) => renderer.fail(location, error),
+            Ok(text) => {
+                renderer.add(location, InstallPolicy::Merge, GROUP_READABLE_MODE, text.into_bytes(), secrets);
+            }
+            Err(error) => renderer.add_error(location, error),
         }
     }
 }
 
-pub(crate) fn conf_file(engine: Engine) -> &'static str {
+pub(crate) fn conf_file_name(engine: Engine) -> &'static str {
     if engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" }
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct WriteOptions<'a> {
     pub(super) resolver: SecretResolver<'a>,
-    pub(super) rewrite: RewriteQuoting,
+    pub(super) rewrite_quoting: RewriteQuoting,
 }
 
 /// How `CONFIG REWRITE` writes values with spaces, quotes or backslashes. A corrupted value prevents the next start.
@@ -80,7 +82,7 @@ pub(super) enum RewriteQuoting {
     Correct,
     /// It writes `requirepass` without quotes: 6.0 (`rewriteConfigRequirepassOption` in config.c of 6.0.16; seen
     /// on a running server); 6.2.14 and later quote it.
-    BareRequirepass,
+    UnquotedRequirepass,
     /// It quotes every string but escapes nothing: Valkey 8.1.1, as seen on a server; 8.0.1 and 9.1.2 escape.
     Unescaped,
 }
@@ -89,7 +91,7 @@ impl RewriteQuoting {
     pub(super) fn for_target(target: &Target) -> Self {
         let (first, last) = (target.versions.first, target.versions.last);
         match target.engine {
-            Engine::Redis if first < Version::new(6, 2, 0) => RewriteQuoting::BareRequirepass,
+            Engine::Redis if first < Version::new(6, 2, 0) => RewriteQuoting::UnquotedRequirepass,
             Engine::Valkey if first <= Version::new(8, 1, 1) && last >= Version::new(8, 1, 0) => {
                 RewriteQuoting::Unescaped
             }
@@ -98,24 +100,24 @@ impl RewriteQuoting {
     }
 
     /// Fails if a rewrite would corrupt the secret.
-    fn check_survives(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
+    fn check_survives_rewrite(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
         match self {
-            RewriteQuoting::BareRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
-            RewriteQuoting::Correct | RewriteQuoting::BareRequirepass => Ok(()),
+            RewriteQuoting::UnquotedRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
+            RewriteQuoting::Correct | RewriteQuoting::UnquotedRequirepass => Ok(()),
             RewriteQuoting::Unescaped => survives_unescaped(&secret.0),
         }
     }
 }
 
 /// Renders the settings, and returns an error for each one that cannot be written.
-pub(super) fn block<'m>(
+pub(super) fn render_block<'m>(
     settings: &'m Settings,
     options: WriteOptions<'_>,
 ) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
     let (mut block, mut errors) = (ConfBlock::default(), Vec::new());
     for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
         let mut text = String::new();
-        match write(&mut text, setting, options) {
+        match write_setting(&mut text, setting, options) {
             Ok(secrets) => block.add(section(setting), &setting.name, text, secrets),
             Err(error) => errors.push(error),
         }
@@ -134,7 +136,7 @@ pub(super) fn is_server_managed(setting: &Setting) -> bool {
 }
 
 /// Appends the lines of a setting, and returns the secrets that they need.
-fn write(
+fn write_setting(
     text: &mut String,
     setting: &Setting,
     options: WriteOptions<'_>,
@@ -168,11 +170,11 @@ fn write_secret(
     reference: &SecretRef,
     options: WriteOptions<'_>,
 ) -> Result<Vec<SecretSlot>, RenderErrorKind> {
-    let (secret, slot) = options.resolver.fill(reference, SecretLocation::Directive(name.to_owned()))?;
+    let (secret, slot) = options.resolver.resolve(reference, SecretLocation::Directive(name.to_owned()))?;
     match secret {
         None => push_comment(text, &format!("{name}: secret {reference}, left out")),
         Some(secret) => {
-            let survives = options.rewrite.check_survives(name, &secret);
+            let survives = options.rewrite_quoting.check_survives_rewrite(name, &secret);
             survives
                 .and_then(|()| push_line(text, name, &[secret.0]))
                 .map_err(|cause| unrepresentable(name, Some(reference), cause))?;

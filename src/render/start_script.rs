@@ -4,17 +4,17 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
 use crate::servers::catalog::{Engine, directive};
 
 use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot};
-use super::bootstrap::{client_binary, shell_word};
-use super::endpoint::{other_port, text, text_setting};
+use super::bootstrap::{client_binary, quote_for_assignment};
+use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
-use super::server_conf::{RewriteQuoting, conf_file};
+use super::server_conf::{RewriteQuoting, conf_file_name};
 use super::start_secrets::StartSecrets;
 
 const FILE: &str = "start.sh";
@@ -83,13 +83,15 @@ fn add(
 ) {
     let text = script.and_then(|mut script| {
         script.users = !users.is_empty();
-        script.secrets =
-            StartSecrets::new(&with_passwords(slots, users, renderer.resolver.has_source()), rewrite)?;
+        script.secrets = StartSecrets::new(
+            &slots_with_user_passwords(slots, users, renderer.secret_resolver.has_source()),
+            rewrite,
+        )?;
         renderer.templates.render("start.sh.j2", script)
     });
     match text {
         Ok(text) => renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text, Vec::new()),
-        Err(error) => renderer.fail(location, error),
+        Err(error) => renderer.add_error(location, error),
     }
 }
 
@@ -104,12 +106,12 @@ fn initial_primary(deployment: &Deployment) -> Option<&Node> {
 }
 
 /// The `host port` that replicas connect to when this node is their primary.
-fn link_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
+fn replication_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
     format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
 
 /// The addresses of the other nodes in the replication group or shard, one per line.
-fn peers(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
+fn peer_addresses(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
     let members: Vec<&Node> = match &deployment.topology {
         Topology::Standalone => return String::new(),
         Topology::Replicated { .. } | Topology::Sentinel { .. } => deployment.nodes.iter().collect(),
@@ -124,16 +126,16 @@ fn peers(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> Strin
         }
     };
     let others = members.into_iter().filter(|member| !std::ptr::eq(*member, node));
-    others.map(|other| link_address(renderer, deployment, other)).collect::<Vec<_>>().join("\n")
+    others.map(|other| replication_address(renderer, deployment, other)).collect::<Vec<_>>().join("\n")
 }
 
 /// `slots`, followed by the passwords of the users.
-fn with_passwords(slots: &[SecretSlot], users: &[User], filled: bool) -> Vec<SecretSlot> {
+fn slots_with_user_passwords(slots: &[SecretSlot], users: &[User], filled: bool) -> Vec<SecretSlot> {
     let mut users: Vec<&User> = users.iter().collect();
     users.sort_by_key(|user| user.name.value.as_str());
     let passwords = users.into_iter().flat_map(|user| {
         user.passwords.iter().map(move |password| SecretSlot {
-            secret: password.value.secret.clone(),
+            reference: password.value.secret.clone(),
             location: SecretLocation::for_password(&user.name.value, &password.value),
             filled,
         })
@@ -149,14 +151,14 @@ fn server_script(
 ) -> Result<StartScript, RenderErrorKind> {
     let engine = deployment.target.engine;
     let other = if engine == Engine::Valkey { Engine::Redis } else { Engine::Valkey };
-    let file = conf_file(engine);
+    let file = conf_file_name(engine);
     let data = text_setting(deployment, node, "dir").unwrap_or_default();
     let users = text_setting(deployment, node, "aclfile").unwrap_or_default();
     // The address of its primary; empty for the initial primary itself.
     let primary_address = initial_primary(deployment).map(|primary| {
-        if primary.id == node.id { String::new() } else { link_address(renderer, deployment, primary) }
+        if primary.id == node.id { String::new() } else { replication_address(renderer, deployment, primary) }
     });
-    let peers = peers(renderer, deployment, node);
+    let peers = peer_addresses(renderer, deployment, node);
     let starts = match (&deployment.topology, &primary_address) {
         (Topology::Cluster { .. }, _) => NodeKind::ClusterNode,
         (_, Some(_)) => NodeKind::Peer,
@@ -166,7 +168,7 @@ fn server_script(
         .is_some_and(|directive| directive.at(deployment.target.versions.first).is_some());
     let mut facts = vec![
         ("file", file),
-        ("other_file", conf_file(other)),
+        ("other_file", conf_file_name(other)),
         ("data", data.as_str()),
         ("aof_is_one_file", if has_aof_dir { "" } else { "yes" }),
     ];
@@ -185,12 +187,16 @@ fn server_script(
     Ok(StartScript {
         what: format!(
             "a server of {}, of the spec {}",
-            one_line(&deployment.name),
-            one_line(&renderer.model.name)
+            comment_text(&deployment.name),
+            comment_text(&renderer.model.name)
         ),
         starts,
         facts: assignments(&facts)?,
-        links: if starts == NodeKind::Peer { port_change_arms(renderer, deployment)? } else { String::new() },
+        links: if starts == NodeKind::Peer {
+            port_change_case_arms(renderer, deployment)?
+        } else {
+            String::new()
+        },
         users: false,
         secrets: StartSecrets::default(),
     })
@@ -215,7 +221,7 @@ fn port_changes<'d>(
             let announced = text_setting(deployment, node, "replica-announce-ip");
             let announced = announced.as_deref().filter(|address| *address != host);
             for address in std::iter::once(host).chain(announced) {
-                let (old, new) = (other_port(deployment, node), deployment.replication_port(node));
+                let (old, new) = (non_replication_port(deployment, node), deployment.replication_port(node));
                 in_use.push((address.to_owned(), new));
                 changes.extend(old.map(|old| PortChange { address: address.to_owned(), old, new }));
             }
@@ -225,11 +231,14 @@ fn port_changes<'d>(
     changes
 }
 
-fn port_change_arms(renderer: &Renderer<'_>, deployment: &Deployment) -> Result<String, RenderErrorKind> {
+fn port_change_case_arms(
+    renderer: &Renderer<'_>,
+    deployment: &Deployment,
+) -> Result<String, RenderErrorKind> {
     let mut arms = String::new();
     for PortChange { address, old, new } in port_changes(renderer, std::iter::once(deployment)) {
-        let from = shell_word(&format!("replicaof {address} {old}"))?;
-        let to = shell_word(&format!("replicaof {address} {new}"))?;
+        let from = quote_for_assignment(&format!("replicaof {address} {old}"))?;
+        let to = quote_for_assignment(&format!("replicaof {address} {new}"))?;
         // Writing to a String cannot fail.
         let _ = writeln!(arms, "        {from}) role={to} ;;");
     }
@@ -242,25 +251,27 @@ fn sentinel_script(
     set: &SentinelSet,
     sentinel: &Sentinel,
 ) -> Result<StartScript, RenderErrorKind> {
-    let path =
-        |name| set.setting(sentinel, name).and_then(|setting| text(&setting.value)).unwrap_or_default();
+    let path = |name| {
+        set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
+    };
     let (data, users) = (path("dir"), path("aclfile"));
     let monitored = renderer.model.deployments.iter().filter(|deployment| {
-        matches!(&deployment.topology, Topology::Sentinel { watch, .. } if watch.set.value == set.name.value)
+        matches!(&deployment.topology, Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value)
     });
     let moves = port_changes(renderer, monitored).into_iter();
     let moves: Vec<String> =
         moves.map(|change| format!("{} {} {}", change.address, change.old, change.new)).collect();
     let moves = moves.join(" ");
-    let mut facts = vec![("file", sentinel_conf::FILE), ("data", data.as_str()), ("moves", moves.as_str())];
+    let mut facts =
+        vec![("file", sentinel_conf::FILE_NAME), ("data", data.as_str()), ("moves", moves.as_str())];
     if !set.users.is_empty() {
         facts.push(("users", &users));
     }
     Ok(StartScript {
         what: format!(
             "a sentinel of {}, of the spec {}",
-            one_line(&set.name),
-            one_line(&renderer.model.name)
+            comment_text(&set.name),
+            comment_text(&renderer.model.name)
         ),
         starts: NodeKind::Sentinel,
         facts: assignments(&facts)?,
@@ -276,7 +287,7 @@ fn assignments(facts: &[(&str, &str)]) -> Result<String, RenderErrorKind> {
     for (name, value) in facts {
         text.push_str(name);
         text.push('=');
-        text.push_str(&shell_word(value)?);
+        text.push_str(&quote_for_assignment(value)?);
         text.push('\n');
     }
     Ok(text)

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::spec::SecretRef;
 
 use super::artifact::{SecretLocation, SecretSlot};
-use super::bootstrap::shell_word;
+use super::bootstrap::quote_for_assignment;
 use super::error::RenderErrorKind;
 use super::server_conf::RewriteQuoting;
 
@@ -37,7 +37,7 @@ impl StartSecrets {
         let mut users: Vec<(&str, Vec<String>)> = Vec::new();
         let mut parts = StartSecrets::default();
         for slot in slots.iter().filter(|slot| !slot.filled) {
-            let number = secret_number(&mut numbered, &slot.secret);
+            let number = secret_number(&mut numbered, &slot.reference);
             match &slot.location {
                 SecretLocation::User(name) | SecretLocation::UserHash(name) => {
                     let is_hash = matches!(slot.location, SecretLocation::UserHash(_));
@@ -48,14 +48,16 @@ impl StartSecrets {
                     }
                 }
                 location => {
-                    let (quoting, words) = (quoting(location, rewrite), shell_word(&location.to_string())?);
+                    let (quoting, words) =
+                        (quoting(location, rewrite), quote_for_assignment(&location.to_string())?);
                     // Writing to a String cannot fail, here and below.
                     let _ = writeln!(parts.lines, "    line {quoting} {words} {number}");
                 }
             }
         }
         for (name, calls) in users {
-            let _ = writeln!(parts.passwords, "        {}) {} ;;", shell_word(name)?, calls.join("; "));
+            let _ =
+                writeln!(parts.passwords, "        {}) {} ;;", quote_for_assignment(name)?, calls.join("; "));
         }
         parts.add_sources(&numbered)?;
         Ok(parts)
@@ -80,7 +82,11 @@ impl StartSecrets {
                 }
                 SecretRef::File(path) => {
                     self.from_file = true;
-                    let _ = writeln!(self.sources, "        {number}) from_file {} ;;", shell_word(path)?);
+                    let _ = writeln!(
+                        self.sources,
+                        "        {number}) from_file {} ;;",
+                        quote_for_assignment(path)?
+                    );
                 }
             }
         }
@@ -105,8 +111,10 @@ fn secret_number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -
 fn quoting(location: &SecretLocation, rewrite: RewriteQuoting) -> &'static str {
     match (location, rewrite) {
         (SecretLocation::Sentinel(_), _) => "bare",
-        (SecretLocation::Directive(name), RewriteQuoting::BareRequirepass) if name == "requirepass" => "bare",
+        (SecretLocation::Directive(name), RewriteQuoting::UnquotedRequirepass) if name == "requirepass" => {
+            "bare"
+        }
         (_, RewriteQuoting::Unescaped) => "unescaped",
-        (_, RewriteQuoting::Correct | RewriteQuoting::BareRequirepass) => "quoted",
+        (_, RewriteQuoting::Correct | RewriteQuoting::UnquotedRequirepass) => "quoted",
     }
 }

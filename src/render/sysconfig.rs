@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{Memcached, Node};
-use crate::servers::text::env_file::{write_split_variable, write_variable};
+use crate::servers::text::env_file::{write_args_variable, write_variable};
 
 use super::error::RenderErrorKind;
-use super::memcached::value;
+use super::memcached::option_value;
 use super::renderer::Renderer;
 
 /// Options with a dedicated variable: variable, option, flag and default. The defaults are those of memcached, and
@@ -30,7 +30,7 @@ struct Sysconfig<'a> {
 }
 
 /// Renders the sysconfig file of one memcached node. `args` are its command line arguments.
-pub(super) fn text(
+pub(super) fn render_sysconfig(
     renderer: &Renderer<'_>,
     deployment: &Memcached,
     node: &Node,
@@ -40,7 +40,7 @@ pub(super) fn text(
     let user = deployment.spec.service.as_ref().and_then(|service| service.user.as_ref());
     for (variable, option, _, default) in VARIABLES {
         let declared = user.filter(|_| option == "user").map(|user| user.value.0.as_str());
-        let value = value(node, option).or(declared).unwrap_or(default);
+        let value = option_value(node, option).or(declared).unwrap_or(default);
         let line = write_variable(variable, value);
         variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable(option, cause))?);
         variables.push('\n');
@@ -48,11 +48,11 @@ pub(super) fn text(
     let has_variable =
         |arg: &&String| VARIABLES.iter().any(|(.., long, _)| arg.split('=').next() == Some(*long));
     let rest: Vec<&String> = args.iter().filter(|arg| !has_variable(arg)).collect();
-    let line = write_split_variable("OPTIONS", &rest);
+    let line = write_args_variable("OPTIONS", &rest);
     variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable("the options", cause))?);
     variables.push('\n');
-    let (spec, name) = (one_line(&renderer.model.name), one_line(&deployment.name));
-    let node = one_line(&node.id.0);
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&deployment.name));
+    let node = comment_text(&node.id.0);
     let data = Sysconfig { spec: &spec, deployment: &name, node: &node, variables: &variables };
     renderer.templates.render("memcached.sysconfig.j2", data)
 }

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{EffectiveConfig, Host, HostId, Model, Node, NodeId};
-use crate::servers::text::sysctl::{dotted, write_setting};
+use crate::servers::text::sysctl::{to_dotted_name, write_setting};
 
-use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
-use super::memcached::value;
+use super::memcached::option_value;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
 use super::unit::number_setting;
@@ -37,7 +37,7 @@ struct SysctlContext<'a> {
 
 /// What the servers of one machine need from the kernel.
 #[derive(Debug, Clone, Default)]
-struct KernelNeeds<'m> {
+struct KernelRequirements<'m> {
     /// The largest listen backlog, and its deployment.
     backlog: Option<(u64, &'m str)>,
     /// A deployment whose servers fork.
@@ -46,7 +46,7 @@ struct KernelNeeds<'m> {
     huge_pages: bool,
 }
 
-impl<'m> KernelNeeds<'m> {
+impl<'m> KernelRequirements<'m> {
     fn require_backlog(&mut self, length: u64, deployment: &'m str) {
         let takes_precedence =
             |(other, other_deployment): (u64, &str)| (other, deployment) > (length, other_deployment);
@@ -63,27 +63,27 @@ impl<'m> KernelNeeds<'m> {
 /// The needs of each machine, by address.
 pub(super) struct SysctlFiles<'m> {
     model: &'m Model,
-    needs: BTreeMap<&'m str, KernelNeeds<'m>>,
+    needs: BTreeMap<&'m str, KernelRequirements<'m>>,
 }
 
 impl<'m> SysctlFiles<'m> {
     /// Hosts with the same address are one machine.
     pub(super) fn new(model: &'m Model) -> Self {
-        let mut needs: BTreeMap<&str, KernelNeeds<'_>> = BTreeMap::new();
+        let mut needs: BTreeMap<&str, KernelRequirements<'_>> = BTreeMap::new();
         for deployment in &model.deployments {
             let name = deployment.name.value.as_str();
             for node in &deployment.nodes {
                 let server = EffectiveConfig::for_server(deployment, node);
-                let machine = needs.entry(model.machine(node.host)).or_default();
+                let machine = needs.entry(model.machine_address(node.host)).or_default();
                 machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
                 machine.require_overcommit(name);
-                machine.huge_pages |= !server.is("disable-thp", true);
+                machine.huge_pages |= !server.bool_equals("disable-thp", true);
             }
         }
         for set in &model.sentinels {
             for sentinel in &set.nodes {
                 let server = EffectiveConfig::for_sentinel(set, sentinel);
-                let machine = needs.entry(model.machine(sentinel.host)).or_default();
+                let machine = needs.entry(model.machine_address(sentinel.host)).or_default();
                 machine
                     .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);
             }
@@ -91,7 +91,7 @@ impl<'m> SysctlFiles<'m> {
         for deployment in &model.memcached {
             for node in &deployment.nodes {
                 needs
-                    .entry(model.machine(node.host))
+                    .entry(model.machine_address(node.host))
                     .or_default()
                     .require_backlog(backlog(node), &deployment.name);
             }
@@ -124,19 +124,23 @@ impl<'m> SysctlFiles<'m> {
 
     fn add(&self, renderer: &mut Renderer<'_>, dir: &str, node: &NodeId, host: HostId) {
         let location = FileLocation { dir, node: Some(node), file: FILE };
-        let needs = self.needs.get(self.model.machine(host)).cloned().unwrap_or_default();
-        match text(renderer, self.model.host(host), &needs) {
-            Ok(text) => renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text, Vec::new()),
-            Err(error) => renderer.fail(location, error),
+        let needs = self.needs.get(self.model.machine_address(host)).cloned().unwrap_or_default();
+        match render_sysctl_conf(renderer, self.model.host(host), &needs) {
+            Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
+            Err(error) => renderer.add_error(location, error),
         }
     }
 }
 
 fn backlog(node: &Node) -> u64 {
-    value(node, "listen-backlog").and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
+    option_value(node, "listen-backlog").and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
 }
 
-fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result<String, RenderErrorKind> {
+fn render_sysctl_conf(
+    renderer: &Renderer<'_>,
+    host: &Host,
+    needs: &KernelRequirements<'_>,
+) -> Result<String, RenderErrorKind> {
     let mut settings: BTreeMap<String, (String, String)> = BTreeMap::new();
     if let Some(name) = needs.forking_deployment {
         // linuxOvercommitMemoryWarning in server.c and syscheck.c.
@@ -154,20 +158,21 @@ fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result
         settings.insert("net.core.somaxconn".to_owned(), (length, reason));
     }
     for (name, value) in host.spec.sysctl.iter().flat_map(|sysctl| &sysctl.value.0) {
-        let wanted = settings.get(&dotted(name)).filter(|(wanted, _)| *wanted != value.value);
+        let wanted = settings.get(&to_dotted_name(name)).filter(|(wanted, _)| *wanted != value.value);
         let reason = match wanted {
             Some((wanted, _)) => format!("Declared for the host in the spec; its servers want {wanted}"),
             None => "Declared for the host in the spec".to_owned(),
         };
-        settings.insert(dotted(name), (value.value.clone(), reason));
+        settings.insert(to_dotted_name(name), (value.value.clone(), reason));
     }
     let mut lines = String::new();
     for (name, (value, reason)) in &settings {
-        let line = write_setting(name, value)
-            .map_err(|cause| RenderErrorKind::unrepresentable(format!("sysctl {}", one_line(name)), cause))?;
-        lines.extend(["\n# ", &one_line(reason), ".\n", &line, "\n"]);
+        let line = write_setting(name, value).map_err(|cause| {
+            RenderErrorKind::unrepresentable(format!("sysctl {}", comment_text(name)), cause)
+        })?;
+        lines.extend(["\n# ", &comment_text(reason), ".\n", &line, "\n"]);
     }
-    let (spec, name) = (one_line(&renderer.model.name), one_line(&host.name));
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&host.name));
     let data = SysctlContext { spec: &spec, host: &name, settings: &lines, huge_pages: needs.huge_pages };
     renderer.templates.render("sysctl.conf.j2", data)
 }

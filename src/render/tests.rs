@@ -16,7 +16,7 @@ use crate::servers::text::acl::{AclFile, AclRule, read_rules};
 use crate::servers::text::conf::ConfDoc;
 use crate::servers::text::memcached_conf::MemcachedConfFile;
 use crate::servers::value::Value;
-use crate::spec::{self, ReadText, SecretRef, Spec, UserPassword};
+use crate::spec::{self, FileReader, SecretRef, Spec, UserPassword};
 
 const SHOP: &str = r#"
 format = 1
@@ -71,7 +71,7 @@ hosts   = ["a"]
 
 struct Text(&'static str);
 
-impl ReadText for Text {
+impl FileReader for Text {
     fn read(&self, _: &Path) -> Result<String, String> {
         Ok(self.0.to_owned())
     }
@@ -137,9 +137,9 @@ fn make_cluster(deployment: &mut Deployment) {
             shard(2, 2, 1, vec![slots(8001, 8999), slots(9001, 16383)]),
         ],
     };
-    let mut shared = Settings::clone(&deployment.shared);
+    let mut shared = Settings::clone(&deployment.shared_settings);
     shared.set(setting(Engine::Redis, "cluster-enabled", SettingValue::Value(Value::Bool(true))));
-    deployment.shared = Arc::new(shared);
+    deployment.shared_settings = Arc::new(shared);
     deployment.nodes[1].overrides.set(setting(
         Engine::Redis,
         "cluster-announce-bus-port",
@@ -182,8 +182,8 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
         service: model::Service::package_defaults(Engine::Redis, "sentinels-main"),
         target,
         version_span: Span::default(),
-        shared: Arc::new(shared),
-        global: settings([
+        shared_settings: Arc::new(shared),
+        global_directives: settings([
             option("resolve-hostnames", Some("yes")),
             option("announce-hostnames", Some("no")),
             raw_setting("sentinel-pass", SettingValue::Secret(env("PEERS"))),
@@ -205,7 +205,7 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
         users: Vec::new(),
         tls: None,
         spec: Arc::new(spec.sentinels.get("main").unwrap().value.clone()),
-        invalid: BTreeSet::new(),
+        invalid_settings: BTreeSet::new(),
     }
 }
 
@@ -236,13 +236,13 @@ fn memcached(spec: &Spec) -> model::Memcached {
             ]),
         }],
         spec: Arc::new(spec.memcached.get("fragments").unwrap().value.clone()),
-        invalid: BTreeSet::new(),
-        misread: BTreeSet::new(),
+        invalid_settings: BTreeSet::new(),
+        misread_options: BTreeSet::new(),
     }
 }
 
 /// A model with every kind of deployment: `SHOP`, with its users, shards, sentinels and memcached filled in by hand.
-fn shop() -> Model {
+fn shop_model() -> Model {
     let (spec, mut model) = lowered(SHOP);
     for deployment in &mut model.deployments {
         match deployment.name.value.as_str() {
@@ -257,8 +257,8 @@ fn shop() -> Model {
                     user("default", &[], "off"),
                     user("replica", &["REPLICA_PASSWORD"], "on +psync +replconf +ping"),
                 ];
-                let Topology::Sentinel { watch, .. } = &mut deployment.topology else { panic!() };
-                watch.settings = settings([
+                let Topology::Sentinel { monitor, .. } = &mut deployment.topology else { panic!() };
+                monitor.settings = settings([
                     option("parallel-syncs", Some("2")),
                     option("down-after-milliseconds", Some("5000")),
                 ]);
@@ -281,7 +281,7 @@ fn files(model: Model) -> Vec<Artifact> {
 }
 
 fn file(path: &str) -> String {
-    let artifact = render_file(&checked(shop()), &RenderOptions::default(), path).unwrap().unwrap();
+    let artifact = render_file(&checked(shop_model()), &RenderOptions::default(), path).unwrap().unwrap();
     String::from_utf8(artifact.bytes.to_vec()).unwrap()
 }
 
@@ -314,7 +314,7 @@ impl SecretSource for NoSecrets {
 #[test]
 fn unusual_values_in_whole_files() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
-    let artifacts = render_all(&checked(shop()), &options).unwrap();
+    let artifacts = render_all(&checked(shop_model()), &options).unwrap();
     let shown = [
         ("sessions/c/redis.conf", 0o600),
         ("sessions/a/users.acl", 0o600),
@@ -331,8 +331,8 @@ fn unusual_values_in_whole_files() {
 
 #[test]
 fn output_does_not_depend_on_model_order() {
-    let first = files(shop());
-    let mut model = shop();
+    let first = files(shop_model());
+    let mut model = shop_model();
     model.deployments.reverse();
     for deployment in &mut model.deployments {
         deployment.users.reverse();
@@ -340,13 +340,13 @@ fn output_does_not_depend_on_model_order() {
             shards.reverse();
         }
     }
-    assert_eq!(first, files(shop()));
+    assert_eq!(first, files(shop_model()));
     assert_eq!(first, files(model));
 }
 
 #[test]
 fn the_manifest_lists_every_file() {
-    let artifacts = files(shop());
+    let artifacts = files(shop_model());
     assert!(artifacts.is_sorted_by(|a, b| a.path < b.path));
     let manifest = artifacts.iter().find(|artifact| artifact.path == MANIFEST).unwrap();
     let json: serde_json::Value = serde_json::from_slice(&manifest.bytes).unwrap();
@@ -375,7 +375,7 @@ fn the_manifest_lists_every_file() {
 
 #[test]
 fn all_nodes_have_the_same_users_file() {
-    let users: Vec<Bytes> = files(shop())
+    let users: Vec<Bytes> = files(shop_model())
         .into_iter()
         .filter(|file| file.path.ends_with("users.acl"))
         .map(|file| file.bytes)
@@ -385,7 +385,7 @@ fn all_nodes_have_the_same_users_file() {
 
 #[test]
 fn a_single_file_matches_the_full_rendering() {
-    let model = checked(shop());
+    let model = checked(shop_model());
     for artifact in render_all(&model, &RenderOptions::default()).unwrap() {
         let single = render_file(&model, &RenderOptions::default(), &artifact.path).unwrap();
         assert_eq!(single.as_ref(), Some(&artifact));
@@ -400,7 +400,10 @@ fn parse_directives(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
     let doc = ConfDoc::parse(bytes.to_vec());
     assert_eq!(doc.errors().count(), 0);
     let line = |directive: &crate::servers::text::conf::ConfDirective| {
-        (directive.key().into_owned(), directive.args.iter().map(|arg| arg.value.clone()).collect())
+        (
+            directive.lowercase_name().into_owned(),
+            directive.args.iter().map(|arg| arg.value.clone()).collect(),
+        )
     };
     let mut lines: Vec<_> = doc.directives().map(|(_, directive)| line(directive)).collect();
     lines.sort();
@@ -409,7 +412,7 @@ fn parse_directives(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
 
 #[test]
 fn conf_files_parse_back_to_the_model() {
-    let model = shop();
+    let model = shop_model();
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let artifacts = render_all(&checked(model.clone()), &options).unwrap();
     let mut compared = 0;
@@ -441,10 +444,10 @@ fn conf_files_parse_back_to_the_model() {
 fn users_file_round_trips() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let path = "sessions/b/users.acl";
-    let bytes = render_file(&checked(shop()), &options, path).unwrap().unwrap().bytes;
+    let bytes = render_file(&checked(shop_model()), &options, path).unwrap().unwrap().bytes;
     let file = AclFile::parse(bytes.to_vec());
     assert_eq!(file.errors().count(), 0);
-    let users: Vec<_> = file.users().map(|(_, user)| user.name.lossy().into_owned()).collect();
+    let users: Vec<_> = file.users().map(|(_, user)| user.name.to_string_lossy().into_owned()).collect();
     assert_eq!(users, ["default", "app", "replica"]);
     let (_, app) = file.users().nth(1).unwrap();
     let hashes = app.rules.without_spans().iter().filter(|rule| matches!(rule, AclRule::AddHash(_))).count();
@@ -456,7 +459,7 @@ fn memcached_conf_and_argv_have_the_same_arguments() {
     let argv = file("fragments/a/memcached.argv");
     let conf = MemcachedConfFile::parse(file("fragments/a/memcached.conf"));
     assert_eq!(conf.errors(), []);
-    let words: Vec<_> = conf.words().iter().map(|word| word.lossy().into_owned()).collect();
+    let words: Vec<_> = conf.words().iter().map(|word| word.to_string_lossy().into_owned()).collect();
     let mut expected: Vec<_> = argv.lines().map(str::to_owned).collect();
     expected.push("--user=memcache".into());
     assert_eq!(words, expected);
@@ -464,7 +467,7 @@ fn memcached_conf_and_argv_have_the_same_arguments() {
 
 #[test]
 fn no_secret_without_a_source() {
-    for artifact in files(shop()) {
+    for artifact in files(shop_model()) {
         let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
         assert!(!text.contains("value-of"), "{}", artifact.path);
         assert!(artifact.secrets.iter().all(|slot| !slot.filled));
@@ -475,7 +478,7 @@ fn no_secret_without_a_source() {
 #[test]
 fn unrepresentable_secrets_are_named_but_not_shown() {
     let options = RenderOptions { secrets: Some(&FixedSecret(b"hunter two")), ..RenderOptions::default() };
-    let errors = render_all(&checked(shop()), &options).unwrap_err();
+    let errors = render_all(&checked(shop_model()), &options).unwrap_err();
     let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
     let cause = "a value cannot be written to sentinel.conf, which Sentinel rewrites without quotes: \
                it holds a blank, which would split it (byte 7)";
@@ -489,7 +492,7 @@ fn unrepresentable_secrets_are_named_but_not_shown() {
     assert!(!format!("{errors:?}").contains("hunter"));
 
     let errors = render_all(
-        &checked(shop()),
+        &checked(shop_model()),
         &RenderOptions { secrets: Some(&FixedSecret(b"a\0")), ..RenderOptions::default() },
     )
     .unwrap_err();
@@ -498,7 +501,7 @@ fn unrepresentable_secrets_are_named_but_not_shown() {
 
 #[test]
 fn redis_6_0_rejects_a_password_that_needs_quotes() {
-    let mut model = shop();
+    let mut model = shop_model();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     sessions.target.versions = "6.0.16".parse().unwrap();
     sessions.nodes.truncate(1);
@@ -515,12 +518,12 @@ fn redis_6_0_rejects_a_password_that_needs_quotes() {
 
 #[test]
 fn deployment_credentials_override_those_of_the_sentinel_set() {
-    let mut model = shop();
+    let mut model = shop_model();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
-    let Topology::Sentinel { watch, .. } = &mut sessions.topology else { panic!() };
+    let Topology::Sentinel { monitor, .. } = &mut sessions.topology else { panic!() };
     let own = SettingValue::Secret(env("OWN"));
-    watch.settings.set(option("auth-user", Some("someone")));
-    watch.settings.set(raw_setting("auth-pass", own));
+    monitor.settings.set(option("auth-user", Some("someone")));
+    monitor.settings.set(raw_setting("auth-pass", own));
     let artifacts = render_all(
         &checked(model),
         &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
@@ -541,7 +544,7 @@ fn deployment_credentials_override_those_of_the_sentinel_set() {
 #[test]
 fn a_missing_secret_is_an_error() {
     let errors = render_all(
-        &checked(shop()),
+        &checked(shop_model()),
         &RenderOptions { secrets: Some(&NoSecrets), ..RenderOptions::default() },
     )
     .unwrap_err();
@@ -555,13 +558,13 @@ fn a_missing_secret_is_an_error() {
 #[test]
 fn names_cannot_traverse_paths_or_inject_lines() {
     for name in ["../x", "a/b", "a\nport 1", ".", ""] {
-        let mut model = shop();
+        let mut model = shop_model();
         model.deployments[1].name.value = name.into();
         let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
         let unsafe_name = RenderErrorKind::UnsafeName { name: name.into() };
         assert!(errors.iter().all(|error| error.kind == unsafe_name), "{errors:?}");
     }
-    let mut model = shop();
+    let mut model = shop_model();
     model.name = "a\nport 1".into();
     for artifact in files(model).iter().filter(|artifact| artifact.path.ends_with("redis.conf")) {
         assert!(!parse_directives(&artifact.bytes).contains(&("port".into(), vec![b"1".to_vec()])));
@@ -570,7 +573,7 @@ fn names_cannot_traverse_paths_or_inject_lines() {
 
 #[test]
 fn duplicate_paths_are_an_error() {
-    let mut model = shop();
+    let mut model = shop_model();
     let mut duplicate = model.deployments[0].clone();
     duplicate.nodes.truncate(1);
     model.deployments.push(duplicate);
@@ -580,7 +583,7 @@ fn duplicate_paths_are_an_error() {
 
 #[test]
 fn roles_are_skipped_and_literal_secrets_rejected() {
-    let mut model = shop();
+    let mut model = shop_model();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let args = Value::Args(vec![b"10.0.0.1".to_vec(), b"6379".to_vec()]);
     sessions.nodes[0].overrides.set(setting(Engine::Redis, "replicaof", SettingValue::Value(args)));
@@ -611,7 +614,7 @@ fn is_script(file: &Artifact) -> bool {
 
 #[test]
 fn scripts_are_valid_sh() {
-    for artifact in files(shop()).iter().filter(|file| is_script(file)) {
+    for artifact in files(shop_model()).iter().filter(|file| is_script(file)) {
         let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
         let output = std::process::Command::new("sh").args(["-n", "-c", &text]).output().unwrap();
         assert!(output.status.success(), "{}: {}", artifact.path, String::from_utf8_lossy(&output.stderr));
@@ -625,7 +628,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     use std::process::{Command, Stdio};
 
     // Covers the template branches for host names and TLS.
-    let mut other = shop();
+    let mut other = shop_model();
     other.hosts[0].address.value = "a.example".into();
     for deployment in &mut other.deployments {
         deployment.target.versions = "6.2".parse().unwrap();
@@ -635,7 +638,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     }
     // Covers scripts that have no secrets to add.
     let with_secrets = render_all(
-        &checked(shop()),
+        &checked(shop_model()),
         &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
     )
     .unwrap();
@@ -648,7 +651,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         let scripts = files.into_iter().filter(is_script).map(|file| (kind(&file), file));
         scripts.collect::<std::collections::BTreeMap<_, _>>().into_values()
     };
-    let mut scripts: Vec<Artifact> = one_of_each(files(shop()))
+    let mut scripts: Vec<Artifact> = one_of_each(files(shop_model()))
         .chain(one_of_each(files(other)))
         .chain(one_of_each(with_secrets))
         .collect();
@@ -670,7 +673,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
 
 #[test]
 fn start_scripts_list_their_peers() {
-    let artifacts = files(shop());
+    let artifacts = files(shop_model());
     let script = |node: &str| {
         let path = format!("{node}/start.sh");
         let artifact = artifacts.iter().find(|file| file.path == path).unwrap();

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::escape::one_line;
+use crate::escape::comment_text;
 use crate::model::{
     Deployment, EffectiveConfig, Model, NodeId, Sentinel, SentinelSet, Service, Setting, SettingValue,
     Topology,
@@ -12,7 +12,7 @@ use crate::servers::text::systemd::{escape_value, quote_exec};
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
@@ -71,9 +71,9 @@ pub(super) struct Privileges {
 /// The server or sentinel that a unit runs.
 struct UnitServer<'a> {
     dir: &'a str,
-    what: String,
-    unit: String,
-    file: &'static str,
+    group_description: String,
+    unit_name: String,
+    conf_file: &'static str,
     id: &'a NodeId,
     port: u16,
     service: &'a Service,
@@ -81,7 +81,7 @@ struct UnitServer<'a> {
     secrets: Vec<&'a SecretRef>,
     config: EffectiveConfig<'a>,
     bus_links: u64,
-    sentinel: bool,
+    is_sentinel: bool,
 }
 
 /// Adds the unit of every server of a deployment.
@@ -91,9 +91,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
         let config = EffectiveConfig::for_server(deployment, node);
         let server = UnitServer {
             dir: &deployment.name,
-            what: one_line(&deployment.name),
-            unit: unit_name(engine.name(), &deployment.name, node.port),
-            file: server_conf::conf_file(engine),
+            group_description: comment_text(&deployment.name),
+            unit_name: unit_name(engine.name(), &deployment.name, node.port),
+            conf_file: server_conf::conf_file_name(engine),
             id: &node.id,
             port: node.port,
             service: &deployment.service,
@@ -103,9 +103,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
                 .flat_map(|user| &user.passwords)
                 .map(|password| &password.value.secret)
                 .collect(),
-            bus_links: deployment.bus_links(),
+            bus_links: deployment.cluster_bus_connections(),
             config,
-            sentinel: false,
+            is_sentinel: false,
         };
         add(renderer, &server);
     }
@@ -117,16 +117,16 @@ pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
     for sentinel in &set.nodes {
         let server = UnitServer {
             dir: &dir,
-            what: format!("the set {}", one_line(&set.name)),
-            unit: sentinel_unit(set, sentinel),
-            file: sentinel_conf::FILE,
+            group_description: format!("the set {}", comment_text(&set.name)),
+            unit_name: sentinel_unit(set, sentinel),
+            conf_file: sentinel_conf::FILE_NAME,
             id: &sentinel.id,
             port: sentinel.port,
             service: &set.service,
             secrets: sentinel_secrets(renderer.model, set, sentinel),
             config: EffectiveConfig::for_sentinel(set, sentinel),
             bus_links: 0,
-            sentinel: true,
+            is_sentinel: true,
         };
         add(renderer, &server);
     }
@@ -142,45 +142,51 @@ fn sentinel_unit(set: &SentinelSet, sentinel: &Sentinel) -> String {
 }
 
 fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
-    let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit };
+    let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit_name };
     match render_unit(renderer, server) {
         Ok(text) => {
-            renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
+            renderer.add(
+                location,
+                InstallPolicy::Replace,
+                WORLD_READABLE_MODE,
+                text.into_bytes(),
+                Vec::new(),
+            );
         }
-        Err(error) => renderer.fail(location, error),
+        Err(error) => renderer.add_error(location, error),
     }
 }
 
 fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
     let (config, service) = (&server.config, server.service);
-    let (spec, node) = (one_line(&renderer.model.name), one_line(&server.id.0));
+    let (spec, node) = (comment_text(&renderer.model.name), comment_text(&server.id.0));
     // systemd starts services in `/`.
     let dir = config.text("dir").unwrap_or("/");
     let data = if dir.starts_with('/') { dir.to_owned() } else { normalize("/", dir) };
     let word = |what: &str, word: &str| {
         quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
     };
-    let file = word("dir", &[data.trim_end_matches('/'), "/", server.file].concat())?;
+    let file = word("dir", &[data.trim_end_matches('/'), "/", server.conf_file].concat())?;
     let start =
-        [service.binary.as_str(), " ", &file, if server.sentinel { " --sentinel" } else { "" }].concat();
+        [service.binary.as_str(), " ", &file, if server.is_sentinel { " --sentinel" } else { "" }].concat();
     let prepare = word("install-dir", &format!("{}/{}/start.sh", service.install_dir, server.id))?;
     let description = description(server)?;
     let unrepresentable = |cause| RenderErrorKind::unrepresentable("dir", cause);
     let dirs =
-        UnitDirs::new(Some(&data), written_dirs(config), read_paths(server)).map_err(unrepresentable)?;
+        UnitDirs::new(Some(&data), writable_dirs(config), readable_paths(server)).map_err(unrepresentable)?;
     let kind = service_type(config);
     let pid_file = config.text("pidfile").filter(|_| kind == "forking");
     let pid_file = pid_file.map(|path| escape_value(&normalize(&data, path)));
     let pid_file =
         pid_file.transpose().map_err(|cause| RenderErrorKind::unrepresentable("pidfile", cause))?;
     let clients = number_setting(config, "maxclients").unwrap_or_default();
-    let saves = saves_on_shutdown(config) && !server.sentinel;
+    let saves = saves_on_shutdown(config) && !server.is_sentinel;
     let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(config) };
     let data = ServerUnit {
-        file: &server.unit,
+        file: &server.unit_name,
         spec: &spec,
         node: &node,
-        what: &server.what,
+        what: &server.group_description,
         description: &description,
         kind,
         pid_file,
@@ -191,10 +197,10 @@ fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<Strin
         dirs,
         stop,
         saves,
-        files: (clients + Service::RESERVED_FILES + server.bus_links).max(Service::MIN_OPEN_FILES),
+        files: (clients + Service::RESERVED_FDS + server.bus_links).max(Service::MIN_OPEN_FILES),
         clients,
         privileges: privileges(config),
-        sentinel: server.sentinel,
+        sentinel: server.is_sentinel,
     };
     renderer.templates.render("server.service.j2", data)
 }
@@ -214,10 +220,10 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
 
 fn description(server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
     let (engine, port) = (server.config.group.target.engine.title(), server.port);
-    let text = if server.sentinel {
-        format!("{engine} Sentinel of {} on port {port}", server.what)
+    let text = if server.is_sentinel {
+        format!("{engine} Sentinel of {} on port {port}", server.group_description)
     } else {
-        format!("{engine} {} on port {port}", server.what)
+        format!("{engine} {} on port {port}", server.group_description)
     };
     escape_value(&text).map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))
 }
@@ -228,7 +234,7 @@ fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
     let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
     if supervised && server.group.target.build.systemd {
         "notify"
-    } else if server.is("daemonize", true) {
+    } else if server.bool_equals("daemonize", true) {
         "forking"
     } else {
         "exec"
@@ -248,7 +254,7 @@ fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
 }
 
 /// The directories that it writes to, apart from its data directory.
-fn written_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
+fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
     let files = ["logfile", "pidfile", "unixsocket", "aclfile", "cluster-config-file"];
     files.iter().filter_map(|name| server.text(name)).map(parent).collect()
 }
@@ -256,17 +262,23 @@ fn written_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
 /// The passwords that a sentinel accepts or logs in with.
 fn sentinel_secrets<'m>(model: &'m Model, set: &'m SentinelSet, sentinel: &Sentinel) -> Vec<&'m SecretRef> {
     let monitored = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
-        Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => Some(watch.settings.list()),
+        Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value => {
+            Some(monitor.settings.list())
+        }
         _ => None,
     });
-    let settings = set.globals(sentinel).into_iter().chain(monitored.flatten()).filter_map(Setting::secret);
+    let settings = set
+        .global_directives_for(sentinel)
+        .into_iter()
+        .chain(monitored.flatten())
+        .filter_map(Setting::secret);
     let passwords = set.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
     let login = set.auth.as_ref().map(|login| &login.password.value);
     settings.chain(login).chain(passwords).collect()
 }
 
 /// The paths that start.sh and the server must be able to read.
-fn read_paths(server: &UnitServer<'_>) -> Vec<String> {
+fn readable_paths(server: &UnitServer<'_>) -> Vec<String> {
     let Service { binary, install_dir, .. } = server.service;
     let mut paths = vec![binary.clone(), install_dir.clone()];
     for setting in server.config.settings() {

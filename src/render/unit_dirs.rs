@@ -35,23 +35,25 @@ impl UnitDirs {
         let read: Vec<String> = read.into_iter().map(|path| normalize(base, &path)).collect();
         let (mut state, mut runtime, mut writable) = (None, Vec::new(), Vec::new());
         if let Some(data) = &data {
-            match relative_to(data, "/var/lib").filter(|rest| is_plain(rest)) {
+            match relative_to(data, "/var/lib").filter(|rest| needs_no_quoting(rest)) {
                 Some(rest) => state = Some(rest.to_owned()),
                 None => writable.push(data.as_str()),
             }
         }
         for dir in &written {
-            if data.as_deref().is_some_and(|data| is_in(dir, data)) || is_in(dir, "/dev") {
+            if data.as_deref().is_some_and(|data| is_at_or_below(dir, data)) || is_at_or_below(dir, "/dev") {
                 continue;
             }
-            match relative_to(dir, "/run").filter(|rest| is_plain(rest) && !rest.starts_with("user/")) {
+            match relative_to(dir, "/run").filter(|rest| needs_no_quoting(rest) && !rest.starts_with("user/"))
+            {
                 Some(rest) => runtime.push(rest),
                 None => writable.push(dir.as_str()),
             }
         }
         let all = || data.iter().chain(&written);
-        let is_in_home = |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_in(path, home));
-        let is_in_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_in(path, tmp));
+        let is_in_home =
+            |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_at_or_below(path, home));
+        let is_in_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_at_or_below(path, tmp));
         Ok(UnitDirs {
             state,
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
@@ -96,12 +98,12 @@ fn relative_to<'p>(path: &'p str, dir: &str) -> Option<&'p str> {
     path.strip_prefix(dir)?.strip_prefix('/').filter(|rest| !rest.is_empty())
 }
 
-fn is_in(path: &str, dir: &str) -> bool {
+fn is_at_or_below(path: &str, dir: &str) -> bool {
     path == dir || relative_to(path, dir).is_some()
 }
 
 /// Whether a path needs no quoting in `StateDirectory=` and `RuntimeDirectory=`, where `:` is special.
-fn is_plain(path: &str) -> bool {
+fn needs_no_quoting(path: &str) -> bool {
     path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.+@/".contains(&byte))
 }
 

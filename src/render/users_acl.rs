@@ -3,7 +3,7 @@
 use crate::model::{Deployment, NodeId, SentinelSet, User};
 use crate::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
-use super::artifact::{GROUP_MODE, InstallPolicy, SecretLocation, SecretSlot};
+use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::bytes::Bytes;
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
@@ -30,19 +30,19 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
     users.sort_by_key(|user| (user.name.value != "default", user.name.value.as_str()));
     let (mut bytes, mut secrets) = (Vec::new(), Vec::new());
     for user in users {
-        match line(user, renderer.resolver) {
+        match line(user, renderer.secret_resolver) {
             Ok((text, slots)) => {
                 bytes.extend_from_slice(&text);
                 bytes.push(b'\n');
                 secrets.extend(slots);
             }
-            Err(error) => renderer.fail_all(location, error),
+            Err(error) => renderer.add_error_for_all_nodes(location, error),
         }
     }
     let bytes = Bytes::from(bytes);
     for node in nodes {
         let location = FileLocation { node: Some(node), ..location };
-        renderer.add(location, InstallPolicy::Replace, GROUP_MODE, bytes.clone(), secrets.clone());
+        renderer.add(location, InstallPolicy::Replace, GROUP_READABLE_MODE, bytes.clone(), secrets.clone());
     }
 }
 
@@ -53,7 +53,7 @@ fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<Secre
     for password in &user.passwords {
         let password = &password.value;
         let location = SecretLocation::for_password(&user.name.value, password);
-        let (secret, slot) = resolver.fill(&password.secret, location)?;
+        let (secret, slot) = resolver.resolve(&password.secret, location)?;
         if let Some(secret) = secret {
             let hash = password_hash(password, &secret)
                 .ok_or_else(|| RenderErrorKind::InvalidHash { secret: password.secret.clone() })?;

@@ -45,7 +45,7 @@ impl<'a> AnalyzeReport<'a> {
     }
 
     /// A diagnostic's help, followed by the line to edit if it is about a setting.
-    fn action(&self, node: &MeasuredNode<'_>, diagnostic: &Diagnostic) -> String {
+    fn help_with_location(&self, node: &MeasuredNode<'_>, diagnostic: &Diagnostic) -> String {
         let syntax = diagnostic.syntax(self.sources);
         let help = diagnostic
             .help
@@ -54,7 +54,7 @@ impl<'a> AnalyzeReport<'a> {
             .collect::<Vec<_>>()
             .join("; ");
         let is_about_setting = diagnostic.help.iter().any(|help| help.suggestion.is_some())
-            || diagnostic.span() != node.declared.map(|declared| declared.group_name().span);
+            || diagnostic.span() != node.spec_node.map(|declared| declared.group_name().span);
         match self.file_and_line(diagnostic) {
             Some((file, line)) if is_about_setting => format!("{help} ({file}:{line})"),
             _ => help,
@@ -63,7 +63,7 @@ impl<'a> AnalyzeReport<'a> {
 }
 
 /// The name of a level in the JSON report, Prometheus labels and graphs.
-pub(super) fn priority(rule: &Rule, level: Level) -> &'static str {
+pub(super) fn priority_label(rule: &Rule, level: Level) -> &'static str {
     match level {
         Level::Error => "critical",
         Level::Warning if is_problem(rule, level) => "warning",
@@ -75,10 +75,9 @@ pub(super) fn priority(rule: &Rule, level: Level) -> &'static str {
 
 fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
     let suites = report.deployments.iter().map(|deployment| {
-        let diagnostics = deployment
-            .nodes
-            .iter()
-            .flat_map(|analysis| analysis.diagnostics.iter().cloned().chain(unchecked(analysis.node)));
+        let diagnostics = deployment.nodes.iter().flat_map(|analysis| {
+            analysis.diagnostics.iter().cloned().chain(not_checked_diagnostics(analysis.node))
+        });
         let nodes = deployment.nodes.iter().map(|analysis| analysis.node.full_name()).collect();
         Suite { nodes, ..Suite::new(deployment.name, diagnostics, report.sources) }
     });
@@ -86,41 +85,41 @@ fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
 }
 
 /// Diagnostics for everything that could not be read from a node.
-fn unchecked(node: &MeasuredNode<'_>) -> Vec<Diagnostic> {
-    let error = failure(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
-    let level = if node.is_checked() { Level::Info } else { Level::Error };
-    let missing = not_measured(node)
+fn not_checked_diagnostics(node: &MeasuredNode<'_>) -> Vec<Diagnostic> {
+    let error = error_and_advice(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
+    let level = if node.is_fully_checked() { Level::Info } else { Level::Error };
+    let missing = missing_measurements(node)
         .into_iter()
         .map(|title| Diagnostic { level, ..node.diagnostic(NOT_CHECKED, title) });
     error.into_iter().chain(missing).collect()
 }
 
 /// Why a node could not be checked, and what to do.
-fn failure(node: &MeasuredNode<'_>) -> Option<(String, String)> {
+fn error_and_advice(node: &MeasuredNode<'_>) -> Option<(String, String)> {
     let error = node.error()?;
     let help = match error {
-        Error::NeedsLogin | Error::WrongLogin(_) if node.declared.is_none() => {
+        Error::NoAuth | Error::WrongPass(_) if node.spec_node.is_none() => {
             format!("put the password into REDISCLI_AUTH, and the user into `--user`{}", error.explain_hint())
         }
         Error::NoConnection(_) | Error::ConnectionLost(_) | Error::Timeout | Error::UnknownServer(_)
-            if node.declared.is_none() =>
+            if node.spec_node.is_none() =>
         {
             "check that it is running, and the scheme: `redis://`, `rediss://` for TLS, or `memcached://`"
                 .to_owned()
         }
-        _ => advice(error, &node.route),
+        _ => advice(error, &node.connection),
     };
     Some((error.to_string(), help))
 }
 
 /// What could not be measured on a node, and why.
-fn not_measured(node: &MeasuredNode<'_>) -> Vec<String> {
+fn missing_measurements(node: &MeasuredNode<'_>) -> Vec<String> {
     let reason = |error: &Error, help: &str| match error {
-        Error::Forbidden(permission) => format!("the user lacks {permission}{help}"),
+        Error::NoPerm(permission) => format!("the user lacks {permission}{help}"),
         Error::Unsupported(reason) => reason.clone(),
         error => error.to_string(),
     };
-    let help = if node.declared.is_some() { "; `analyze = true` gives it to the `observer`" } else { "" };
+    let help = if node.spec_node.is_some() { "; `analyze = true` gives it to the `observer`" } else { "" };
     let keys =
         node.samples.as_ref().err().map(|error| format!("sizes and ages of keys: {}", reason(error, help)));
     let hot = node.hot_keys.as_ref().err().map(|error| format!("hot keys: {}", reason(error, "")));

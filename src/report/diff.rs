@@ -15,7 +15,7 @@ use crate::change::{Action, Change, ComparedValue, Diff, DiffSummary, Subject, U
 use crate::diagnostic::{Owner, Sources, pluralize};
 use crate::model::{Model, SentinelSet};
 
-use super::grouping::{by_deployment, shared_changes};
+use super::grouping::{node_indexes_by_deployment, shared_changes};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum DiffFormat {
@@ -101,10 +101,12 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
             None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
     }
-    for (name, indexes) in by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir())) {
+    for (name, indexes) in
+        node_indexes_by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir()))
+    {
         let shared_groups = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
         sections.entry(name).or_default().groups.extend(shared_groups.into_iter().map(|block| ChangeGroup {
-            nodes: block.nodes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
+            nodes: block.node_indexes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
             changes: block.differences,
         }));
     }
@@ -114,7 +116,7 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
 /// Each message with the name of its deployment, or else of its file.
 fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     let mut all = Vec::new();
-    for UpgradeDiagnostics { diagnostics, sources, secrets, is_fixed } in &diff.diagnostics {
+    for UpgradeDiagnostics { diagnostics, sources, secrets, is_auto_fixable: is_fixed } in &diff.diagnostics {
         let report = super::json::CheckReport { diagnostics, sources, redact: secrets };
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
@@ -130,16 +132,14 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
 }
 
 /// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
-fn cost(change: &Change) -> String {
+fn action_label(change: &Change) -> String {
     match (&change.subject, &change.action) {
-        (Subject::Server, Some(Action::AfterCheck { .. })) => "check first".to_owned(),
+        (Subject::Server, Some(Action::Risky { .. })) => "check first".to_owned(),
         (Subject::File(_), None) => "next start".to_owned(),
         (_, None) => String::new(),
         (_, Some(Action::Commands(_))) => "live".to_owned(),
-        (_, Some(Action::AfterCheck { commands, .. })) if !commands.is_empty() => {
-            "live, check first".to_owned()
-        }
-        (_, Some(Action::AfterCheck { .. })) => "restart, check first".to_owned(),
+        (_, Some(Action::Risky { commands, .. })) if !commands.is_empty() => "live, check first".to_owned(),
+        (_, Some(Action::Risky { .. })) => "restart, check first".to_owned(),
         (_, Some(Action::Restart)) => "restart".to_owned(),
         (_, Some(Action::Manual(text))) => text.clone(),
         (_, Some(Action::Edit(help, syntax))) => crate::report::help::render(help, *syntax),
@@ -149,13 +149,13 @@ fn cost(change: &Change) -> String {
 /// What can go wrong with a change.
 fn risk(change: &Change) -> Option<&str> {
     match &change.action {
-        Some(Action::AfterCheck { risk, .. }) => Some(risk),
+        Some(Action::Risky { risk, .. }) => Some(risk),
         _ => None,
     }
 }
 
 /// Describes the old and new value. Long values are reduced to the part that differs.
-fn values(change: &Change) -> String {
+fn describe_value_change(change: &Change) -> String {
     let (old, new) = (&change.live, &change.wanted);
     match (&change.subject, old, new) {
         (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
@@ -215,7 +215,16 @@ fn acl_rule_changes(old: &str, new: &str) -> String {
 
 /// How much there is to do, in one line.
 fn summary(summary: DiffSummary) -> String {
-    let DiffSummary { errors, live, files, restarted, migrated, added, removed, slots } = summary;
+    let DiffSummary {
+        errors,
+        changed_at_runtime: live,
+        files_only: files,
+        restarted,
+        needs_migration: migrated,
+        added,
+        removed,
+        moved_slots: slots,
+    } = summary;
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),

@@ -13,7 +13,7 @@ mod tests;
 use super::ci::CiFormat;
 use crate::change::{Change, ChangeClass, ComparedValue, DriftSource, DriftTotals, NodeReport, Subject};
 use crate::diagnostic::{Diagnostic, Sources};
-use crate::live::Route;
+use crate::live::ConnectionDetails;
 use crate::model::Model;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -39,7 +39,7 @@ pub(crate) struct DriftReport<'a> {
     /// The outcome for each node.
     pub nodes: &'a [NodeReport<'a>],
     /// How each node was reached, in the same order.
-    pub routes: &'a [Route],
+    pub connections: &'a [ConnectionDetails],
     /// Warnings about the running versions, which do not count as drift.
     pub version_warnings: &'a [Diagnostic],
     pub baseline: Option<AppliedBaseline<'a>>,
@@ -74,13 +74,13 @@ pub(crate) fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanO
         LiveFormat::Json => json::render(report),
         LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit),
         LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
-        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::last_line(report),
+        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::totals_line(report),
         LiveFormat::Prometheus => prometheus::render(report),
     }
 }
 
 /// Lists only what could not be checked; empty if everything could.
-pub(crate) fn unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
+pub(crate) fn render_unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
     human::unchecked_only(report, options)
 }
 
@@ -96,7 +96,7 @@ impl DriftReport<'_> {
 }
 
 /// The wanted value, marked if it is a default.
-fn wanted(difference: &Change) -> String {
+fn format_wanted_value(difference: &Change) -> String {
     let is_setting = matches!(difference.subject, Subject::Setting(_));
     match &difference.wanted {
         value @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
@@ -107,9 +107,10 @@ fn wanted(difference: &Change) -> String {
 }
 
 /// The server's value, with "(at the next start)" appended if it only takes effect after a restart.
-fn live(difference: &Change) -> String {
+fn format_live_value(difference: &Change) -> String {
     let after_restart = difference.class == ChangeClass::AtRestart
-        || (difference.class == ChangeClass::Expected && difference.source == Some(DriftSource::Pending));
+        || (difference.class == ChangeClass::Expected
+            && difference.drift_source == Some(DriftSource::Pending));
     if after_restart {
         format!("{} (at the next start)", difference.live)
     } else {

@@ -38,7 +38,7 @@ impl Excerpt {
         let mut text = String::new();
         let mut lines = BTreeMap::new();
         for number in first_line..=last_line {
-            if marks.iter().any(|mark| mark.keeps(number)) {
+            if marks.iter().any(|mark| mark.needs_line(number)) {
                 let content = source.line_range(number);
                 let focus = focus(&marks, number, &content);
                 let line = SourceLine { text: &source.text, content, hidden };
@@ -67,7 +67,7 @@ impl MarkedRange {
     }
 
     /// Whether the renderer may show a line because of this mark, which covers it or is next to it.
-    fn keeps(&self, line: usize) -> bool {
+    fn needs_line(&self, line: usize) -> bool {
         let Range { start, end } = self.lines;
         let near_start = line + 1 >= start && line <= start + CONTEXT_LINES;
         let near_end = line + CONTEXT_LINES >= end && line <= end + 1;
@@ -97,25 +97,29 @@ fn focus(marks: &[MarkedRange], number: usize, content: &Range<usize>) -> usize 
 /// Maps a byte range of the source to one of the excerpt.
 #[derive(Debug)]
 struct Segment {
-    from: Range<usize>,
-    to: Range<usize>,
+    source_range: Range<usize>,
+    excerpt_range: Range<usize>,
     is_verbatim: bool,
 }
 
 fn map_start(segments: &[Segment], byte: usize) -> usize {
-    match segments.iter().find(|segment| byte < segment.from.end) {
-        Some(segment) if segment.is_verbatim => segment.to.start + byte.saturating_sub(segment.from.start),
-        Some(segment) => segment.to.start,
-        None => segments.last().map_or(0, |segment| segment.to.end),
+    match segments.iter().find(|segment| byte < segment.source_range.end) {
+        Some(segment) if segment.is_verbatim => {
+            segment.excerpt_range.start + byte.saturating_sub(segment.source_range.start)
+        }
+        Some(segment) => segment.excerpt_range.start,
+        None => segments.last().map_or(0, |segment| segment.excerpt_range.end),
     }
 }
 
 fn map_end(segments: &[Segment], byte: usize) -> usize {
-    match segments.iter().find(|segment| byte <= segment.from.end) {
-        Some(segment) if segment.is_verbatim => segment.to.start + byte.saturating_sub(segment.from.start),
-        Some(segment) if byte <= segment.from.start => segment.to.start,
-        Some(segment) => segment.to.end,
-        None => segments.last().map_or(0, |segment| segment.to.end),
+    match segments.iter().find(|segment| byte <= segment.source_range.end) {
+        Some(segment) if segment.is_verbatim => {
+            segment.excerpt_range.start + byte.saturating_sub(segment.source_range.start)
+        }
+        Some(segment) if byte <= segment.source_range.start => segment.excerpt_range.start,
+        Some(segment) => segment.excerpt_range.end,
+        None => segments.last().map_or(0, |segment| segment.excerpt_range.end),
     }
 }
 
@@ -131,12 +135,12 @@ impl SourceLine<'_> {
     fn segments(&self, focus: usize, out: &mut String) -> Vec<Segment> {
         let window = self.window(focus);
         let mut segments = vec![Segment {
-            from: self.content.start..self.content.start,
-            to: out.len()..out.len(),
+            source_range: self.content.start..self.content.start,
+            excerpt_range: out.len()..out.len(),
             is_verbatim: true,
         }];
         if self.content.start < window.start {
-            replace(&mut segments, self.content.start..window.start, ELLIPSIS, out);
+            push_replacement(&mut segments, self.content.start..window.start, ELLIPSIS, out);
         }
         let mut offset = window.start;
         while offset < window.end {
@@ -144,30 +148,30 @@ impl SourceLine<'_> {
             let range = offset..glyph.end.min(window.end);
             offset = range.end;
             if glyph.hidden {
-                replace(&mut segments, range, MASK, out);
+                push_replacement(&mut segments, range, MASK, out);
             } else {
-                keep(&mut segments, range, self.text, out);
+                push_verbatim(&mut segments, range, self.text, out);
             }
         }
         if window.end < self.content.end {
-            replace(&mut segments, window.end..self.content.end, ELLIPSIS, out);
+            push_replacement(&mut segments, window.end..self.content.end, ELLIPSIS, out);
         }
         segments
     }
 
     /// The part of the line that is shown.
     fn window(&self, focus: usize) -> Range<usize> {
-        if self.walk(self.content.start, MAX_LINE_WIDTH) == self.content.end {
+        if self.walk_forward(self.content.start, MAX_LINE_WIDTH) == self.content.end {
             return self.content.clone();
         }
         let start = self.walk_back(focus, CONTEXT_COLUMNS);
-        let end = self.walk(start, MAX_LINE_WIDTH);
+        let end = self.walk_forward(start, MAX_LINE_WIDTH);
         // At the end of a line, there is room for more of the text before it.
         if end == self.content.end { self.walk_back(end, MAX_LINE_WIDTH)..end } else { start..end }
     }
 
     /// The last byte that is at most `columns` after `from`.
-    fn walk(&self, from: usize, columns: usize) -> usize {
+    fn walk_forward(&self, from: usize, columns: usize) -> usize {
         let (mut offset, mut width) = (from, 0);
         while offset < self.content.end {
             let glyph = self.glyph_after(offset);
@@ -252,20 +256,24 @@ fn width(c: char) -> usize {
     }
 }
 
-fn replace(segments: &mut Vec<Segment>, from: Range<usize>, replacement: &str, out: &mut String) {
+fn push_replacement(segments: &mut Vec<Segment>, from: Range<usize>, replacement: &str, out: &mut String) {
     let start = out.len();
     out.push_str(replacement);
-    segments.push(Segment { from, to: start..out.len(), is_verbatim: false });
+    segments.push(Segment { source_range: from, excerpt_range: start..out.len(), is_verbatim: false });
 }
 
-fn keep(segments: &mut Vec<Segment>, from: Range<usize>, text: &str, out: &mut String) {
+fn push_verbatim(segments: &mut Vec<Segment>, from: Range<usize>, text: &str, out: &mut String) {
     out.push_str(&text[from.clone()]);
     match segments.last_mut() {
-        Some(last) if last.is_verbatim && last.from.end == from.start => {
-            last.from.end = from.end;
-            last.to.end = out.len();
+        Some(last) if last.is_verbatim && last.source_range.end == from.start => {
+            last.source_range.end = from.end;
+            last.excerpt_range.end = out.len();
         }
-        _ => segments.push(Segment { to: out.len() - from.len()..out.len(), from, is_verbatim: true }),
+        _ => segments.push(Segment {
+            excerpt_range: out.len() - from.len()..out.len(),
+            source_range: from,
+            is_verbatim: true,
+        }),
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use super::analyze::priority;
+use super::analyze::priority_label;
 use super::table::truncate;
 use crate::analyze::{Analysis, LiveRole, NodeAnalysis};
 use crate::live::cluster_nodes;
@@ -87,7 +87,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     let mut nodes: Vec<GraphNode> = all
         .iter()
         .enumerate()
-        .map(|(index, node)| GraphNode { column: column(node.host()), ..declared(index, node) })
+        .map(|(index, node)| GraphNode { column: column(node.host()), ..node_from_spec(index, node) })
         .collect();
     let live: Vec<&NodeAnalysis<'_>> = live.iter().flat_map(|deployment| &deployment.nodes).collect();
     for (node, analysis) in nodes.iter_mut().zip(&live) {
@@ -95,7 +95,8 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     }
     for (index, node) in all.iter().enumerate() {
         let AnyNode::Sentinel(set, _) = node else { continue };
-        let names: Vec<&str> = model.watches(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
+        let names: Vec<&str> =
+            model.monitored_deployments(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
         let is_monitored =
             |node: &GraphNode| node.role == LiveRole::Primary && names.contains(&node.deployment.as_str());
         nodes[index].watches = (0..nodes.len()).filter(|other| is_monitored(&nodes[*other])).collect();
@@ -121,7 +122,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
 }
 
 /// The node with this index, as the spec has it.
-fn declared(index: usize, node: &AnyNode<'_>) -> GraphNode {
+fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
     let base = GraphNode { deployment: node.group_dir(), port: node.node().port, ..GraphNode::default() };
     let deployment = match node {
         AnyNode::Server(deployment, _) => deployment,
@@ -147,11 +148,11 @@ fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&N
     node.role = analysis.node.role();
     node.follows = all.iter().position(|other| analysis.node.replicates_from(other.node));
     (node.health, node.problem) = match (analysis.worst_problem(), analysis.node.error()) {
-        (Some(problem), _) => (priority(problem.rule, problem.level), problem.rule.name),
+        (Some(problem), _) => (priority_label(problem.rule, problem.level), problem.rule.name),
         (None, Some(error)) => {
             (if analysis.node.is_down() { "critical" } else { "warning" }, error.kind().name())
         }
-        (None, None) if analysis.node.is_checked() => ("healthy", ""),
+        (None, None) if analysis.node.is_fully_checked() => ("healthy", ""),
         (None, None) => ("warning", "not fully checked"),
     };
     let cluster =

@@ -8,13 +8,13 @@ use crate::change::Change;
 #[derive(Debug)]
 pub(super) struct SharedChanges<'a> {
     /// The indexes of the nodes, in ascending order.
-    pub(super) nodes: Vec<usize>,
+    pub(super) node_indexes: Vec<usize>,
     pub(super) differences: Vec<&'a Change>,
 }
 
 /// Takes each node's deployment name, and returns the node indexes of each deployment. Nodes of one deployment must be
 /// consecutive.
-pub(super) fn by_deployment(names: impl Iterator<Item = String>) -> Vec<(String, Vec<usize>)> {
+pub(super) fn node_indexes_by_deployment(names: impl Iterator<Item = String>) -> Vec<(String, Vec<usize>)> {
     let mut groups: Vec<(String, Vec<usize>)> = Vec::new();
     for (index, name) in names.enumerate() {
         match groups.last_mut() {
@@ -47,9 +47,9 @@ pub(super) fn shared_changes<'a>(
     }
     let mut groups: Vec<SharedChanges<'a>> = Vec::new();
     for (change, nodes) in distinct {
-        match groups.iter_mut().find(|group| group.nodes == nodes) {
+        match groups.iter_mut().find(|group| group.node_indexes == nodes) {
             Some(group) => group.differences.push(change),
-            None => groups.push(SharedChanges { nodes, differences: vec![change] }),
+            None => groups.push(SharedChanges { node_indexes: nodes, differences: vec![change] }),
         }
     }
     groups
@@ -57,7 +57,16 @@ pub(super) fn shared_changes<'a>(
 
 /// Covers everything that is printed. The span is left out because it may differ between nodes.
 fn grouping_key(difference: &Change) -> String {
-    let Change { subject, class, wanted, live, action, note, source, span: _, allows_anonymous_access: _ } =
-        difference;
+    let Change {
+        subject,
+        class,
+        wanted,
+        live,
+        action,
+        note,
+        drift_source: source,
+        span: _,
+        allows_anonymous_access: _,
+    } = difference;
     format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {source:?}")
 }

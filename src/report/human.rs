@@ -10,7 +10,7 @@ use super::excerpt::Excerpt;
 use super::json::CheckReport;
 use super::{LevelCounts, PrintOptions, messages};
 use crate::diagnostic::{
-    Diagnostic, Diagnostics, Edit, Level, Location, Redaction, SourceId, Sources, Span, clamp, pluralize,
+    Diagnostic, Diagnostics, Edit, Level, Location, Redaction, SourceId, Sources, Span, clamp_span, pluralize,
 };
 use crate::escape::{escape_controls, escape_controls_inline};
 use crate::spec::edits::{self, TextEdit};
@@ -38,7 +38,11 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
 }
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
-pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> Vec<String> {
+pub(super) fn texts_without_excerpts(
+    diagnostics: &Diagnostics,
+    sources: &Sources,
+    options: &PrintOptions,
+) -> Vec<String> {
     let printer = DiagnosticPrinter::new(sources, options);
     let text = |diagnostic: &Diagnostic| {
         let help = printer.help(diagnostic).into_iter().map(|help| format!("help: {help}"));
@@ -79,14 +83,14 @@ pub(crate) fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options:
             let location = sources.locate(span);
             format!("{}:{}: ", escape_controls_inline(location.file), location.start.line)
         });
-        let title = redaction.message(&diagnostic.title);
+        let title = redaction.redact_message(&diagnostic.title);
         format!("fixed {location}{} ({})\n", escape_controls_inline(&title), diagnostic.rule.name)
     };
     diagnostics.iter().map(line).collect()
 }
 
 /// The line for a spec without diagnostics. It says how much was checked, to show that the spec was not empty.
-pub fn clean_line(name: &str, deployments: usize, nodes: usize) -> String {
+pub fn no_findings_line(name: &str, deployments: usize, nodes: usize) -> String {
     format!(
         "{}: {}, {}: no findings\n",
         escape_controls_inline(name),
@@ -96,7 +100,7 @@ pub fn clean_line(name: &str, deployments: usize, nodes: usize) -> String {
 }
 
 /// The line for a file that is checked as a part of the specs that extend it.
-pub(crate) fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
+pub(crate) fn checked_as_layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
     let specs = specs.join(", ");
     format!(
         "{}: only a layer, checked as part of {}\n",
@@ -138,7 +142,8 @@ impl<'a> DiagnosticPrinter<'a> {
     fn help(&self, diagnostic: &Diagnostic) -> Vec<String> {
         let edits =
             diagnostic.fix.iter().flat_map(|fix| &fix.edits).filter(|edit| !is_in_help(edit, diagnostic));
-        let fix = edits.filter_map(|edit| Some(self.edit(&edits::resolve(edit, self.sources)?, diagnostic)));
+        let fix = edits
+            .filter_map(|edit| Some(self.describe_edit(&edits::resolve(edit, self.sources)?, diagnostic)));
         diagnostic
             .help
             .iter()
@@ -190,11 +195,11 @@ impl<'a> DiagnosticPrinter<'a> {
         headers: &mut HeaderLocations,
     ) -> Snippet<'m, annotate_snippets::Annotation<'m>> {
         let source = self.sources.get(id);
-        let ranges: Vec<Range<usize>> = marks.iter().map(|mark| clamp(source, mark.span)).collect();
+        let ranges: Vec<Range<usize>> = marks.iter().map(|mark| clamp_span(source, mark.span)).collect();
         let excerpt = Excerpt::new(source, &ranges, self.redaction.ranges(id));
         let location = marks.first().map_or_else(
             || source.name.clone(),
-            |mark| self.sources.locate(clamped(mark.span, &clamp(source, mark.span))).to_string(),
+            |mark| self.sources.locate(clamped(mark.span, &clamp_span(source, mark.span))).to_string(),
         );
         let annotations = marks.iter().zip(excerpt.marks).map(|(mark, range)| {
             mark.kind.span(range).label(mark.label.map(|label| self.sanitize_line(label)))
@@ -206,12 +211,12 @@ impl<'a> DiagnosticPrinter<'a> {
     }
 
     /// Describes an edit, without what the message shows already.
-    fn edit(&self, change: &TextEdit, diagnostic: &Diagnostic) -> String {
+    fn describe_edit(&self, change: &TextEdit, diagnostic: &Diagnostic) -> String {
         let source = self.sources.get(change.source);
         let span = Sources::span(change.source, change.range.clone());
-        let range = clamp(source, span);
+        let range = clamp_span(source, span);
         let new = self.sanitize(change.text.trim_end_matches('\n'));
-        let old = self.redaction.slice(self.sources, span);
+        let old = self.redaction.redact_span(self.sources, span);
         let old = old.trim_end_matches(['\n', '\r']);
         let is_primary_span = diagnostic.span() == Some(span);
         let location = self.sources.locate(clamped(span, &range)).to_string();
@@ -236,11 +241,11 @@ impl<'a> DiagnosticPrinter<'a> {
     }
 
     fn sanitize(&self, text: &str) -> String {
-        escape_controls(&self.redaction.message(text)).into_owned()
+        escape_controls(&self.redaction.redact_message(text)).into_owned()
     }
 
     fn sanitize_line(&self, text: &str) -> String {
-        escape_controls_inline(&self.redaction.message(text)).into_owned()
+        escape_controls_inline(&self.redaction.redact_message(text)).into_owned()
     }
 }
 

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::{LevelCounts, PrintOptions};
 use crate::diagnostic::{
-    Applicability, Diagnostic, Diagnostics, Fix, Location, Redaction, Sources, Span, clamp,
+    Applicability, Diagnostic, Diagnostics, Fix, Location, Redaction, Sources, Span, clamp_span,
 };
 use crate::spec::edits::{self, TextEdit};
 
@@ -39,12 +39,12 @@ pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> Str
         fixed: all_diagnostics(fixed),
         summary: CheckSummaryJson { errors, warnings },
     };
-    text(&document)
+    to_pretty_json(&document)
 }
 
 /// Serializes a document, escaping the characters that [`sanitize_output`](crate::escape::sanitize_output) would
 /// otherwise replace.
-pub(super) fn text(document: &impl Serialize) -> String {
+pub(super) fn to_pretty_json(document: &impl Serialize) -> String {
     // Strings and numbers always serialize.
     let json = serde_json::to_string_pretty(document).unwrap_or_else(|error| error.to_string());
     crate::escape::json(&json) + "\n"
@@ -211,7 +211,7 @@ impl SpanResolver<'_> {
 
     fn range(&self, span: Span) -> RangeJson {
         let source = self.sources.get(span.source);
-        let range = clamp(source, span);
+        let range = clamp_span(source, span);
         let position = |byte: usize| source.line_column(u32::try_from(byte).unwrap_or(u32::MAX));
         let (start, end) = (position(range.start), position(range.end));
         RangeJson {
@@ -224,6 +224,6 @@ impl SpanResolver<'_> {
     }
 
     fn text(&self, text: &str) -> String {
-        self.redaction.message(text).into_owned()
+        self.redaction.redact_message(text).into_owned()
     }
 }

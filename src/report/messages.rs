@@ -32,7 +32,7 @@ impl Message {
 /// One message for each diagnostic, in the same order.
 pub(super) fn resolve(report: &CheckReport<'_>) -> Vec<Message> {
     let options = PrintOptions { color: false, redact: report.redact };
-    let texts = human::plain(report.diagnostics, report.sources, &options);
+    let texts = human::texts_without_excerpts(report.diagnostics, report.sources, &options);
     let parts = report.diagnostics.iter().zip(json::diagnostics(report)).zip(texts);
     let messages = parts.map(|((diagnostic, fields), text)| Message {
         rule: diagnostic.rule,

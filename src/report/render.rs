@@ -43,7 +43,7 @@ pub(crate) fn pending_changes(
     out.extend(comparison.version_changes.iter().map(version_change));
     let dir = dir.display();
     let _ = match changes.iter().map(|(_, paths)| paths.len()).sum::<usize>() {
-        0 if comparison.new_manifest => writeln!(out, "{dir}/{MANIFEST} is out of date: render again"),
+        0 if comparison.manifest_changed => writeln!(out, "{dir}/{MANIFEST} is out of date: render again"),
         0 => writeln!(out, "{dir} is up to date"),
         files => writeln!(out, "{dir} is out of date, {}: render again", pluralize(files, "file")),
     };
@@ -89,7 +89,7 @@ fn unified_diff(path: &Path, lines: &[DiffLine], color: bool) -> String {
 /// What `render` has changed in `dir`, with warnings first.
 pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     let mut out = String::new();
-    for path in &comparison.abandoned {
+    for path in &comparison.obsolete_but_edited {
         let _ = writeln!(
             out,
             "warning: {} is no longer in the spec, but was changed by hand: it is kept, and no longer managed by `render`",
@@ -97,7 +97,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
         );
     }
     // An emergency fix must not get lost unnoticed.
-    let edited: Vec<&str> = comparison.overwritten(FileOrigin::Edited).collect();
+    let edited: Vec<&str> = comparison.overwritten_paths(FileOrigin::Edited).collect();
     if !edited.is_empty() {
         let (files, paths) = (pluralize(edited.len(), "file"), join_first(&edited, MAX_PATHS_PER_CHANGE));
         let _ = writeln!(

@@ -8,7 +8,7 @@ use crate::diagnostic::{Enabled, Level, Rule, RuleGroup};
 /// The terminal output of `check` for an example; empty if it has no diagnostics.
 pub fn example_output(example: &Example) -> String {
     let compiled = example.compile();
-    let secrets = compiled.secrets();
+    let secrets = compiled.secret_spans();
     let options = PrintOptions { color: false, redact: &secrets };
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
     // Drop the summary: it tells the reader to run `cachewright explain`, and this output is shown on that very page.

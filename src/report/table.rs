@@ -99,7 +99,7 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }
-    let kept = prefix(text, width.saturating_sub(1));
+    let kept = prefix_within_width(text, width.saturating_sub(1));
     format!("{}…", kept.trim_end())
 }
 
@@ -115,7 +115,7 @@ pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
         }
         let mut rest = word;
         while rest.width() > width {
-            let part = prefix(rest, width);
+            let part = prefix_within_width(rest, width);
             // Even if a single character is wider than the column, it must go somewhere.
             let part =
                 if part.is_empty() { &rest[..rest.chars().next().map_or(0, char::len_utf8)] } else { part };
@@ -144,7 +144,7 @@ fn push(lines: &mut [String], used: &mut usize, word: &str) {
 }
 
 /// The longest prefix of `text` that is at most `width` columns wide.
-pub(super) fn prefix(text: &str, width: usize) -> &str {
+pub(super) fn prefix_within_width(text: &str, width: usize) -> &str {
     let mut used = 0;
     for (index, c) in text.char_indices() {
         used += c.width().unwrap_or(0);

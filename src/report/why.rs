@@ -20,7 +20,7 @@ impl WhyReport<'_> {
     pub(crate) fn render(&self, explanations: &[Explanation<'_>]) -> String {
         let paragraphs: Vec<String> =
             explanations.iter().map(|explanation| self.paragraph(explanation)).collect();
-        self.redaction.message(&paragraphs.join("\n")).into_owned()
+        self.redaction.redact_message(&paragraphs.join("\n")).into_owned()
     }
 
     fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
@@ -97,7 +97,7 @@ impl WhyReport<'_> {
     fn source_line(&self, span: Span) -> String {
         let source = self.sources.get(span.source);
         let line = source.line_range(source.line_column(span.start).line);
-        self.redaction.slice(self.sources, Sources::span(span.source, line)).trim().to_owned()
+        self.redaction.redact_span(self.sources, Sources::span(span.source, line)).trim().to_owned()
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) fn find(text: &str) -> Option<(&'static str, &'static str)> {
 }
 
 /// A message suffix that points to the error's page.
-pub(crate) fn see_page(name: &str) -> String {
+pub(crate) fn explain_hint(name: &str) -> String {
     format!("; see `cachewright explain {name}`")
 }
 

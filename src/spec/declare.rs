@@ -32,7 +32,7 @@ macro_rules! record {
             )*
             $($(
                 $(#[doc = $map_doc])+
-                pub $map: $crate::spec::decode::Named<$item>,
+                pub $map: $crate::spec::decode::NameMap<$item>,
             )*)?
         }
 
@@ -40,7 +40,7 @@ macro_rules! record {
             /// Describes the record's fields, for the decoder, the JSON Schema and the language reference.
             #[allow(unreachable_pub)]
             pub const RECORD: &'static $crate::spec::shape::Record = &$crate::spec::shape::Record {
-                what: $expecting,
+                expecting: $expecting,
                 doc: concat!($($doc, "\n"),+),
                 fields: &[
                     $($crate::spec::shape::Field {
@@ -48,14 +48,14 @@ macro_rules! record {
                         doc: concat!($($field_doc, "\n"),+),
                         presence: $crate::spec::shape::Presence::$presence(),
                         bounds: $crate::spec::declare::bounds!($($min, $max)?),
-                        shape: <$ty as $crate::spec::shape::Describe>::shape,
+                        shape: <$ty as $crate::spec::shape::DescribeSyntax>::shape,
                     },)*
                     $($($crate::spec::shape::Field {
                         key: $crate::spec::declare::kebab!($map),
                         doc: concat!($($map_doc, "\n"),+),
                         presence: $crate::spec::shape::Presence::optional(),
                         bounds: None,
-                        shape: <$item as $crate::spec::shape::Describe>::named,
+                        shape: <$item as $crate::spec::shape::DescribeSyntax>::map_shape,
                     },)*)?
                 ],
             };
@@ -65,7 +65,7 @@ macro_rules! record {
             ];
         }
 
-        impl $crate::spec::shape::Describe for $name {
+        impl $crate::spec::shape::DescribeSyntax for $name {
             fn shape() -> $crate::spec::shape::Shape {
                 $crate::spec::shape::Shape::Record(Self::RECORD)
             }
@@ -149,14 +149,14 @@ macro_rules! choice {
             }
         }
 
-        impl $crate::spec::shape::Describe for $name {
+        impl $crate::spec::shape::DescribeSyntax for $name {
             fn shape() -> $crate::spec::shape::Shape {
-                const WORDS: &$crate::spec::shape::Words = &$crate::spec::shape::Words {
-                    what: $expecting,
+                const WORDS: &$crate::spec::shape::Keywords = &$crate::spec::shape::Keywords {
+                    expecting: $expecting,
                     doc: concat!($($doc, "\n"),+),
-                    words: &[$(($keyword, concat!($($keyword_doc, "\n"),+)),)+],
+                    keywords: &[$(($keyword, concat!($($keyword_doc, "\n"),+)),)+],
                 };
-                $crate::spec::shape::Shape::Words(WORDS)
+                $crate::spec::shape::Shape::Keywords(WORDS)
             }
         }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::merge::merge_into;
 use super::names::Name;
 use super::raw::{RawEntry, RawNode, RawTable, RawValue};
-use super::shape::{Describe, Field, Presence, Record, Shape};
+use super::shape::{DescribeSyntax, Field, Presence, Record, Shape};
 use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Span, Spanned, builtin, closest_match, quoted_list};
 use crate::servers::catalog::{self, Engine, SettingOwner};
 
@@ -18,7 +18,7 @@ use crate::servers::catalog::{self, Engine, SettingOwner};
 pub(crate) struct Decoder<'a> {
     pub diagnostics: &'a mut Diagnostics,
     /// A layer could not be read, so missing keys are not reported.
-    pub is_partial: bool,
+    pub has_missing_layer: bool,
 }
 
 /// A type that can be decoded from a value of the tree.
@@ -34,7 +34,7 @@ pub(crate) trait Decode: Sized {
 }
 
 /// Reports a value of the wrong type.
-pub(super) fn wrong_type<T>(node: &RawNode, expected: &str, decoder: &mut Decoder<'_>) -> Option<T> {
+pub(super) fn report_wrong_type<T>(node: &RawNode, expected: &str, decoder: &mut Decoder<'_>) -> Option<T> {
     let title = format!("expected {expected}, found {}", node.value.type_name());
     decoder
         .diagnostics
@@ -43,7 +43,7 @@ pub(super) fn wrong_type<T>(node: &RawNode, expected: &str, decoder: &mut Decode
 }
 
 /// Reports a value that has the right type but is invalid.
-pub(super) fn invalid<T>(
+pub(super) fn report_invalid<T>(
     span: Span,
     title: impl Into<String>,
     help: &str,
@@ -55,7 +55,7 @@ pub(super) fn invalid<T>(
 
 /// A table whose keys are names that the user chose, sorted by name.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Named<T> {
+pub struct NameMap<T> {
     entries: BTreeMap<String, NamedEntry<T>>,
 }
 
@@ -66,13 +66,13 @@ pub struct NamedEntry<T> {
     pub value: Option<Spanned<T>>,
 }
 
-impl<T> Default for Named<T> {
+impl<T> Default for NameMap<T> {
     fn default() -> Self {
-        Named { entries: BTreeMap::new() }
+        NameMap { entries: BTreeMap::new() }
     }
 }
 
-impl<T> Named<T> {
+impl<T> NameMap<T> {
     /// Whether the name was declared, even if its record could not be decoded.
     pub(crate) fn declares(&self, name: &str) -> bool {
         self.entries.contains_key(name)
@@ -110,12 +110,14 @@ impl<T> Named<T> {
     }
 }
 
-impl<T: Decode> Decode for Named<T> {
+impl<T: Decode> Decode for NameMap<T> {
     const EXPECTED: &'static str = "a table of names";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
-        let mut named = Named::default();
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let mut named = NameMap::default();
         for (key, entry) in &table.entries {
             let Some(Name(name)) = Name::new(key, entry.key_span, decoder) else { continue };
             let value = T::decode(&entry.value, decoder).map(|value| Spanned::new(value, entry.value.span));
@@ -126,9 +128,9 @@ impl<T: Decode> Decode for Named<T> {
     }
 }
 
-impl<T: Describe> Describe for Named<T> {
+impl<T: DescribeSyntax> DescribeSyntax for NameMap<T> {
     fn shape() -> Shape {
-        T::named()
+        T::map_shape()
     }
 }
 
@@ -143,7 +145,7 @@ impl<T: Decode> Decode for Vec<Spanned<T>> {
             let mut item_errors = Diagnostics::default();
             let is_item = T::decode(
                 node,
-                &mut Decoder { diagnostics: &mut item_errors, is_partial: decoder.is_partial },
+                &mut Decoder { diagnostics: &mut item_errors, has_missing_layer: decoder.has_missing_layer },
             )
             .is_some();
             decoder.diagnostics.push(if is_item && item_errors.is_empty() {
@@ -165,10 +167,10 @@ impl<T: Decode> Decode for Vec<Spanned<T>> {
 fn wrap_in_list(value: Span) -> Vec<Edit> {
     let end = Span { start: value.end, ..value };
     let insert = |span, text: &str| Edit::Replace { span, text: text.to_owned() };
-    vec![insert(value.start_only(), "["), insert(end, "]")]
+    vec![insert(value.shrink_to_start(), "["), insert(end, "]")]
 }
 
-impl<T: Describe> Describe for Vec<Spanned<T>> {
+impl<T: DescribeSyntax> DescribeSyntax for Vec<Spanned<T>> {
     fn shape() -> Shape {
         Shape::List(Box::new(T::shape()))
     }
@@ -198,7 +200,7 @@ impl<'t> RecordDecoder<'t> {
         keys: &'static [&'static str],
         decoder: &mut Decoder<'_>,
     ) -> Option<Self> {
-        let description = record.what;
+        let description = record.expecting;
         let RawValue::Table(table) = &node.value else { return not_a_table(node, record, decoder) };
         for (key, entry) in &table.entries {
             if !keys.contains(&key.as_str()) {
@@ -225,15 +227,15 @@ impl<'t> RecordDecoder<'t> {
         key: &'static str,
         decoder: &mut Decoder<'_>,
     ) -> Option<Spanned<T>> {
-        if self.table.get(key).is_none() && !decoder.is_partial {
+        if self.table.get(key).is_none() && !decoder.has_missing_layer {
             self.missing.push(MissingField { key, expected: T::EXPECTED, only_value: T::ONLY_VALUE });
         }
         self.optional(key, decoder)
     }
 
     /// Decodes a table of names; empty if it is missing.
-    pub(super) fn map<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> Named<T> {
-        self.table.get(key).and_then(|node| Named::decode(node, decoder)).unwrap_or_default()
+    pub(super) fn map<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> NameMap<T> {
+        self.table.get(key).and_then(|node| NameMap::decode(node, decoder)).unwrap_or_default()
     }
 
     /// Reports all missing fields in one diagnostic: a misspelled key may be one of them.
@@ -250,7 +252,7 @@ impl<'t> RecordDecoder<'t> {
                 None => format!("add `{key} = ` with {expected}"),
             });
         }
-        if let Some(edits) = self.insert_missing() {
+        if let Some(edits) = self.edits_for_missing_keys() {
             diagnostic = diagnostic.fix_by_edits(edits);
         }
         decoder.diagnostics.push(diagnostic);
@@ -258,7 +260,7 @@ impl<'t> RecordDecoder<'t> {
 
     /// The lines to add if every missing key has only one valid value. They go after the first key of the record that
     /// is not a table.
-    fn insert_missing(&self) -> Option<Vec<Edit>> {
+    fn edits_for_missing_keys(&self) -> Option<Vec<Edit>> {
         let is_anchor = |entry: &&RawEntry| {
             entry.key_span.source == self.span.source && !matches!(entry.value.value, RawValue::Table(_))
         };
@@ -298,11 +300,11 @@ fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) ->
     let required: Vec<&Field> =
         record.fields.iter().filter(|field| field.presence == Presence::Required).collect();
     let (RawValue::Text(text), [field]) = (&node.value, &required[..]) else {
-        return wrong_type(node, record.what, decoder);
+        return report_wrong_type(node, record.expecting, decoder);
     };
     // The help quotes the string, so it is only offered for scalar fields: any other field may be a secret.
-    let Shape::Scalar(_) = (field.shape)() else { return wrong_type(node, record.what, decoder) };
-    let title = format!("expected {}, found {}", record.what, node.value.type_name());
+    let Shape::Scalar(_) = (field.shape)() else { return report_wrong_type(node, record.expecting, decoder) };
+    let title = format!("expected {}, found {}", record.expecting, node.value.type_name());
     decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
         "write `{{ {} = \"{}\" }}`",
         field.key,
@@ -334,7 +336,7 @@ fn with_corrected_keys<'t>(table: &'t RawTable, keys: &[&'static str]) -> Cow<'t
 }
 
 fn report_unused_unsets(table: &RawTable, decoder: &mut Decoder<'_>) {
-    for unset in table.unset.iter().filter(|unset| !unset.used && !decoder.is_partial) {
+    for unset in table.unset.iter().filter(|unset| !unset.removed_entry && !decoder.has_missing_layer) {
         let title = format!("`unset` removes `{}`, but no layer below sets it", unset.name.value);
         let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
             .help("remove the name, or correct its spelling");

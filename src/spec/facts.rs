@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::decode_file;
-use super::load::{self, Layers, ReadText, normalize, unreadable_help};
+use super::load::{self, FileReader, Layers, normalize_path, unreadable_help};
 use super::records::{FactsSpec, Spec};
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
@@ -11,12 +11,12 @@ use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 pub(crate) fn read_facts(
     spec: &Spec,
     layers: &mut Layers,
-    reader: &dyn ReadText,
+    reader: &dyn FileReader,
     diagnostics: &mut Diagnostics,
 ) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
-        let path = normalize(&layer.join(&name.value));
+        let path = normalize_path(&layer.join(&name.value));
         let diagnostics_before = diagnostics.len();
         match load::read(&path, reader, &mut layers.sources) {
             Err(reason) => {

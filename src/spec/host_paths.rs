@@ -1,9 +1,9 @@
 //! Paths on hosts, limited to what every rendered file can contain.
 
-use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
 use super::names::is_plain_path;
 use super::raw::{RawNode, RawValue};
-use super::shape::{Describe, Form, Scalar, Shape};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 
 /// An absolute path on a host that needs no quotes in any rendered file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,13 +19,15 @@ impl Decode for HostPath {
     const EXPECTED: &'static str = "an absolute path such as \"/opt/redis/bin/redis-server\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         if HostPath::is_valid(text) {
             return Some(HostPath(text.clone()));
         }
         let title = format!("`{}` cannot be written to every rendered file", text.escape_debug());
         let help = "write an absolute path of letters, digits and `-_.+@:/`, without `..`";
-        invalid(node.span, title, help, decoder)
+        report_invalid(node.span, title, help, decoder)
     }
 }
 
@@ -57,31 +59,33 @@ impl Decode for DataDir {
     const EXPECTED: &'static str = "an absolute path such as \"/srv/redis\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         let Some(reason) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
         let title = format!("`{}` cannot be a data folder: it is {reason}", text.escape_debug());
         let help = "write the absolute path of a folder that only this server uses, such as \"/srv/redis\"";
-        invalid(node.span, title, help, decoder)
+        report_invalid(node.span, title, help, decoder)
     }
 }
 
-impl Describe for DataDir {
+impl DescribeSyntax for DataDir {
     fn shape() -> Shape {
         const DIR: &Scalar = &Scalar {
             name: "data directory",
             doc: "An absolute path without `..` to a directory that only this server uses, not `/`, `/etc`, `/var` or another system directory.",
-            forms: &[Form::Text(Some("^/.*[^/.]"))],
+            forms: &[ScalarSyntax::Text(Some("^/.*[^/.]"))],
         };
         Shape::Scalar(DIR)
     }
 }
 
-impl Describe for HostPath {
+impl DescribeSyntax for HostPath {
     fn shape() -> Shape {
         const PATH: &Scalar = &Scalar {
             name: "path on hosts",
             doc: "An absolute path of letters, digits and `-_.+@:/`, without `..`.",
-            forms: &[Form::Text(Some("^/[A-Za-z0-9_.+@:/-]+$"))],
+            forms: &[ScalarSyntax::Text(Some("^/[A-Za-z0-9_.+@:/-]+$"))],
         };
         Shape::Scalar(PATH)
     }

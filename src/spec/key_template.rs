@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::str::FromStr;
 
-use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
 use super::names::is_key_parameter;
 use super::raw::{RawNode, RawValue};
-use super::shape::{Describe, Form, Scalar, Shape};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 
 /// Punctuation allowed in parameter values. Clients percent-encode everything else but letters and digits.
 const VALUE_PUNCTUATION: &str = "_.-~%";
@@ -39,7 +39,7 @@ impl KeyTemplate {
     }
 
     /// The key with a value for each parameter.
-    pub fn fill<T: Into<String>>(&self, value: impl Fn(&str, bool) -> T) -> String {
+    pub fn substitute<T: Into<String>>(&self, value: impl Fn(&str, bool) -> T) -> String {
         let parts = self.0.iter().map(|part| match part {
             KeyPart::Text(text) => text.clone(),
             KeyPart::Parameter { name, is_int } => value(name, *is_int).into(),
@@ -49,22 +49,22 @@ impl KeyTemplate {
 
     /// A key of typical length.
     pub fn example(&self) -> String {
-        self.fill(|_, is_int| if is_int { "1234567" } else { "example-12345678" })
+        self.substitute(|_, is_int| if is_int { "1234567" } else { "example-12345678" })
     }
 
     /// The pattern for ACL rules. `*` also matches separators, so integers use the narrower `*[0-9]`.
-    pub(crate) fn pattern(&self) -> String {
-        self.fill(|_, is_int| if is_int { "*[0-9]" } else { "*" })
+    pub(crate) fn acl_pattern(&self) -> String {
+        self.substitute(|_, is_int| if is_int { "*[0-9]" } else { "*" })
     }
 
     /// The part of the key that determines its cluster slot. `None` if the whole key does.
     pub(crate) fn hash_tag(&self) -> Option<String> {
-        let key = self.fill(|name, _| format!("<{name}>"));
+        let key = self.substitute(|name, _| format!("<{name}>"));
         Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
     }
 
     /// The shortest key that both templates can produce, if there is one.
-    pub(crate) fn common_key(&self, other: &KeyTemplate) -> Option<String> {
+    pub(crate) fn colliding_key(&self, other: &KeyTemplate) -> Option<String> {
         Self::shortest_common_match(&self.char_classes(), &other.char_classes())
     }
 
@@ -209,7 +209,9 @@ impl FromStr for KeyTemplate {
 
 impl fmt::Display for KeyTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.fill(|name, is_int| format!("{{{name}{}}}", if is_int { ":int" } else { "" })))
+        f.write_str(
+            &self.substitute(|name, is_int| format!("{{{name}{}}}", if is_int { ":int" } else { "" })),
+        )
     }
 }
 
@@ -217,23 +219,28 @@ impl Decode for KeyTemplate {
     const EXPECTED: &'static str = "a key such as \"user:{user_id:int}:profile\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         match text.parse() {
             Ok(key) => Some(key),
-            Err(help) => {
-                invalid(node.span, format!("`{}` is not a valid key", text.escape_debug()), help, decoder)
-            }
+            Err(help) => report_invalid(
+                node.span,
+                format!("`{}` is not a valid key", text.escape_debug()),
+                help,
+                decoder,
+            ),
         }
     }
 }
 
-impl Describe for KeyTemplate {
+impl DescribeSyntax for KeyTemplate {
     fn shape() -> Shape {
         Shape::Scalar(&Scalar {
             name: "key",
             doc: "A key with parameters: `\"user:{user_id:int}:{section}\"`. `{{user_id}}` makes a parameter the hash \
                   tag, and `{'jobs'}` is a fixed hash tag.",
-            forms: &[Form::Text(None)],
+            forms: &[ScalarSyntax::Text(None)],
         })
     }
 }
@@ -248,8 +255,8 @@ mod tests {
 
     #[test]
     fn patterns_and_hash_tags() {
-        assert_eq!(key("user:{{id:int}}:{part}").pattern(), "user:{*[0-9]}:*");
-        assert_eq!(key("user:{id:int}").pattern(), "user:*[0-9]");
+        assert_eq!(key("user:{{id:int}}:{part}").acl_pattern(), "user:{*[0-9]}:*");
+        assert_eq!(key("user:{id:int}").acl_pattern(), "user:*[0-9]");
         assert_eq!(key("a:{{id}}").hash_tag(), key("b:{x}:{{id}}").hash_tag());
         assert_eq!(key("{'jobs'}:new").example(), "{jobs}:new");
         assert_eq!(key("a:{id}").hash_tag(), None);
@@ -295,8 +302,8 @@ mod tests {
             ("a:{x}:c", "a:b:{y}", Some("a:b:c")),
             ("v{n:int}", "v2{rest}", Some("v21")),
         ] {
-            assert_eq!(key(a).common_key(&key(b)).as_deref(), common);
-            assert_eq!(key(b).common_key(&key(a)).as_deref(), common);
+            assert_eq!(key(a).colliding_key(&key(b)).as_deref(), common);
+            assert_eq!(key(b).colliding_key(&key(a)).as_deref(), common);
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Follows `extends` to collect the layers of a spec and merges them. The caller reads the files, through
-//! [`ReadText`].
+//! [`FileReader`].
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -8,8 +8,8 @@ use super::decode::unknown_key;
 use super::merge::{extract_unset, merge_into};
 use super::parse::parse;
 use super::raw::{RawEntry, RawTable, RawValue};
-use super::scalars::{OneOrMany, literal_secret};
-use super::shape::{Describe, Field, Presence};
+use super::scalars::{OneOrMany, literal_secret_error};
+use super::shape::{DescribeSyntax, Field, Presence};
 use super::templates::TemplateDir;
 use super::{FactsSpec, Spec};
 use crate::diagnostic::{
@@ -34,7 +34,7 @@ const MAX_BYTES: usize = 4 << 20;
 const MAX_DEPTH: usize = 50;
 
 /// Reads files for the spec.
-pub trait ReadText {
+pub trait FileReader {
     /// The text at a path, or why there is none (`No such file or directory`).
     fn read(&self, path: &Path) -> Result<String, String>;
 
@@ -54,14 +54,14 @@ pub trait ReadText {
 #[derive(Debug)]
 pub struct NoFiles;
 
-impl ReadText for NoFiles {
+impl FileReader for NoFiles {
     fn read(&self, _: &Path) -> Result<String, String> {
         Err("no such file here".to_owned())
     }
 }
 
 /// Reads a file into `sources`, enforcing [`MAX_FILES`] and [`MAX_BYTES`].
-pub(super) fn read(path: &Path, reader: &dyn ReadText, sources: &mut Sources) -> Result<SourceId, String> {
+pub(super) fn read(path: &Path, reader: &dyn FileReader, sources: &mut Sources) -> Result<SourceId, String> {
     if sources.iter().len() == MAX_FILES {
         return Err(format!("a spec has at most {MAX_FILES} layers and templates"));
     }
@@ -72,7 +72,7 @@ pub(super) fn read(path: &Path, reader: &dyn ReadText, sources: &mut Sources) ->
     Ok(sources.add(path.to_string_lossy(), text))
 }
 
-pub(super) fn unreadable_help(path: &Path, reader: &dyn ReadText) -> String {
+pub(super) fn unreadable_help(path: &Path, reader: &dyn FileReader) -> String {
     let correct = || format!("correct the path, or make `{}` readable", path.display());
     reader.access_help(path).unwrap_or_else(correct)
 }
@@ -84,12 +84,12 @@ pub struct Layers {
     pub sources: Sources,
     pub root: RawTable,
     /// The span of the whole main file.
-    pub main: Option<Span>,
+    pub main_file_span: Option<Span>,
     /// A layer could not be read, so a key that seems to be missing may be set there.
-    pub is_partial: bool,
+    pub has_missing_layer: bool,
     pub has_syntax_error: bool,
     /// The main file itself could not be read.
-    pub unreadable: bool,
+    pub main_file_unreadable: bool,
     /// The tree was imported from existing servers, so no settings are derived from hosts, topology or users.
     pub is_imported: bool,
     /// The spec's custom templates; [`read_templates`](super::read_templates) puts them here.
@@ -101,12 +101,12 @@ pub struct Layers {
 }
 
 /// Reads the layer at `path` and all layers that it extends.
-pub fn load(path: &Path, reader: &dyn ReadText, diagnostics: &mut Diagnostics) -> Layers {
+pub fn load(path: &Path, reader: &dyn FileReader, diagnostics: &mut Diagnostics) -> Layers {
     let mut loader =
         Loader { reader, diagnostics, layers: Layers::default(), stack: Vec::new(), merged: BTreeSet::new() };
     match read(path, reader, &mut loader.layers.sources) {
         Err(reason) => {
-            loader.layers.unreadable = true;
+            loader.layers.main_file_unreadable = true;
             let name = path.to_string_lossy().into_owned();
             let title = format!("cannot read `{name}`: {reason}");
             let mut diagnostic = Diagnostic::at(builtin::UNREADABLE_LAYER, Location::Named(name), title);
@@ -115,7 +115,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, diagnostics: &mut Diagnostics) -
         }
         Ok(id) => {
             let end = loader.layers.sources.get(id).text.len();
-            loader.layers.main = Some(Sources::span(id, 0..end));
+            loader.layers.main_file_span = Some(Sources::span(id, 0..end));
             loader.merge_layer(path, id);
         }
     }
@@ -123,7 +123,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, diagnostics: &mut Diagnostics) -
 }
 
 struct Loader<'a> {
-    reader: &'a dyn ReadText,
+    reader: &'a dyn FileReader,
     diagnostics: &'a mut Diagnostics,
     layers: Layers,
     /// The layers being read, outermost first, each with the span of its `extends` item.
@@ -139,13 +139,13 @@ impl Loader<'_> {
             Ok(table) => table,
             Err(error) => {
                 self.layers.has_syntax_error = true;
-                self.merged.insert(normalize(path));
+                self.merged.insert(normalize_path(path));
                 return self.diagnostics.push(*error);
             }
         };
         extract_unset(&mut table, self.diagnostics);
 
-        self.stack.push((normalize(path), None));
+        self.stack.push((normalize_path(path), None));
         for (base, span) in self.take_extended_paths(&mut table) {
             self.load_base(path, &base, span);
         }
@@ -154,7 +154,7 @@ impl Loader<'_> {
         merge_into(&mut self.layers.root, table, &mut secrets);
         for span in secrets {
             self.diagnostics
-                .push(literal_secret(Spanned::new("a password that a later layer overrides", span)));
+                .push(literal_secret_error(Spanned::new("a password that a later layer overrides", span)));
         }
     }
 
@@ -165,7 +165,7 @@ impl Loader<'_> {
             RawValue::List(items) => items,
             RawValue::Text(_) => vec![entry.value],
             other => {
-                self.layers.is_partial = true;
+                self.layers.has_missing_layer = true;
                 let title = format!("`extends` is a list of paths, not {}", other.type_name());
                 self.diagnostics.push(
                     Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title)
@@ -179,7 +179,7 @@ impl Loader<'_> {
             match item.value {
                 RawValue::Text(path) => paths.push((path, item.span)),
                 other => {
-                    self.layers.is_partial = true;
+                    self.layers.has_missing_layer = true;
                     let title = format!("`extends` lists paths, but {} is not a path", other.type_name());
                     self.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
                 }
@@ -202,7 +202,7 @@ impl Loader<'_> {
     }
 
     fn load_base(&mut self, from: &Path, base: &str, span: Span) {
-        let path = normalize(&from.parent().unwrap_or(Path::new("")).join(base));
+        let path = normalize_path(&from.parent().unwrap_or(Path::new("")).join(base));
         if let Some(start) = self.stack.iter().position(|(ancestor, _)| *ancestor == path) {
             return self.report_cycle(start, &path, span);
         }
@@ -216,7 +216,7 @@ impl Loader<'_> {
         };
         match text {
             Err(reason) => {
-                self.layers.is_partial = true;
+                self.layers.has_missing_layer = true;
                 let title = format!("cannot read the layer `{base}`: {reason}");
                 self.diagnostics.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
@@ -234,7 +234,7 @@ impl Loader<'_> {
     }
 
     fn report_cycle(&mut self, start: usize, path: &Path, span: Span) {
-        self.layers.is_partial = true;
+        self.layers.has_missing_layer = true;
         let title = format!("`{}` extends itself", path.display());
         let mut diagnostic =
             Diagnostic::new(builtin::CYCLIC_EXTENDS, span, title).label("this closes the cycle");
@@ -248,7 +248,7 @@ impl Loader<'_> {
 }
 
 /// The path without `.` and, as far as possible without reading the disk, without `..`.
-pub(super) fn normalize(path: &Path) -> PathBuf {
+pub(super) fn normalize_path(path: &Path) -> PathBuf {
     let mut out = PathBuf::new();
     for component in path.components() {
         match component {
@@ -298,8 +298,11 @@ mod tests {
         let values: Vec<_> = ["x", "y", "z"].map(|key| integer(&layers.root, &["a", key])).into();
         assert_eq!(values, [Some(1), Some(2), Some(3)]);
         let RawValue::Table(a) = &layers.root.get("a").unwrap().value else { panic!() };
-        let history: Vec<_> =
-            a.entries["x"].overrode.iter().map(|span| layers.sources.locate(*span).to_string()).collect();
+        let history: Vec<_> = a.entries["x"]
+            .overridden_spans
+            .iter()
+            .map(|span| layers.sources.locate(*span).to_string())
+            .collect();
         assert_eq!(history, ["base.toml:2:1", "prod/hosts.json:1:8"]);
     }
 
@@ -325,7 +328,8 @@ mod tests {
         assert!(diagnostics.is_empty());
         assert_eq!((integer(&layers.root, &["c", "x"]), integer(&layers.root, &["c", "y"])), (None, Some(2)));
         let RawValue::Table(c) = &layers.root.get("c").unwrap().value else { panic!() };
-        let unset: Vec<_> = c.unset.iter().map(|unset| (unset.name.value.as_str(), unset.used)).collect();
+        let unset: Vec<_> =
+            c.unset.iter().map(|unset| (unset.name.value.as_str(), unset.removed_entry)).collect();
         assert_eq!(unset, [("x", true), ("w", false)]);
     }
 
@@ -355,7 +359,7 @@ mod tests {
         /// Each layer extends the next one, and the first one many more.
         struct Endless;
 
-        impl ReadText for Endless {
+        impl FileReader for Endless {
             fn read(&self, path: &Path) -> Result<String, String> {
                 let number: usize = path.to_string_lossy().parse().map_err(|_| "no number")?;
                 let others: Vec<String> = (1..2000).map(|other| format!("\"{}\"", 10_000 * other)).collect();

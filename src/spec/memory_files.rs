@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::ReadText;
+use super::FileReader;
 
 pub(crate) struct MemoryFiles(pub(crate) BTreeMap<PathBuf, String>);
 
@@ -14,7 +14,7 @@ impl MemoryFiles {
     }
 }
 
-impl ReadText for MemoryFiles {
+impl FileReader for MemoryFiles {
     fn read(&self, path: &Path) -> Result<String, String> {
         self.0.get(path).cloned().ok_or_else(|| "no such file".to_owned())
     }

@@ -2,7 +2,7 @@
 
 use super::raw::{RawEntry, RawNode, RawTable, RawValue, Unset};
 use super::secrets::literal_secrets;
-use super::shape::{Describe, Field, Presence};
+use super::shape::{DescribeSyntax, Field, Presence};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 /// The key that removes what earlier layers set. Every table outside of lists may have it.
@@ -46,7 +46,7 @@ fn read_unset_list(table: &mut RawTable, entry: RawEntry, diagnostics: &mut Diag
             diagnostics.push(diagnostic.help("keep one of the two"));
             continue;
         }
-        table.unset.push(Unset { name: Spanned::new(name, item.span), used: false });
+        table.unset.push(Unset { name: Spanned::new(name, item.span), removed_entry: false });
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn merge_into(base: &mut RawTable, overlay: RawTable, secrets: &mut V
     for mut unset in overlay.unset {
         let removed = base.entries.remove(&unset.name.value);
         secrets.extend(removed.iter().flat_map(|entry| literal_secrets(&unset.name.value, &entry.value)));
-        unset.used |= removed.is_some();
+        unset.removed_entry |= removed.is_some();
         base.unset.retain(|earlier| earlier.name.value != unset.name.value);
         base.unset.push(unset);
     }
@@ -74,17 +74,18 @@ pub(super) fn merge_into(base: &mut RawTable, overlay: RawTable, secrets: &mut V
 }
 
 fn merge_entry(name: &str, base_entry: RawEntry, overlay: RawEntry, secrets: &mut Vec<Span>) -> RawEntry {
-    let RawEntry { key_span: base_key_span, value: mut base_value, mut overrode } = base_entry;
+    let RawEntry { key_span: base_key_span, value: mut base_value, overridden_spans: mut overrode } =
+        base_entry;
     match (&mut base_value.value, overlay.value.value) {
         (RawValue::Table(base), RawValue::Table(table)) => {
             merge_into(base, table, secrets);
-            RawEntry { key_span: overlay.key_span, value: base_value, overrode }
+            RawEntry { key_span: overlay.key_span, value: base_value, overridden_spans: overrode }
         }
         (_, replacement) => {
             secrets.extend(literal_secrets(name, &base_value));
             overrode.push(base_key_span);
             let value = RawNode { value: replacement, span: overlay.value.span };
-            RawEntry { key_span: overlay.key_span, value, overrode }
+            RawEntry { key_span: overlay.key_span, value, overridden_spans: overrode }
         }
     }
 }

@@ -20,18 +20,18 @@ pub(crate) mod secrets;
 pub mod shape;
 mod templates;
 
-pub(crate) use decode::{Decode, Decoder, Named};
+pub(crate) use decode::{Decode, Decoder, NameMap};
 pub(crate) use facts::read_facts;
 pub(crate) use host_paths::{DataDir, HostPath};
 pub(crate) use key_template::{KeyPart, KeyTemplate};
 pub(crate) use load::Layers;
-pub use load::{EXTENDS, NoFiles, ReadText, load};
+pub use load::{EXTENDS, FileReader, NoFiles, load};
 pub(crate) use memory_files::MemoryFiles;
 pub use merge::UNSET;
 pub(crate) use names::{Account, NAME_PATTERN, is_env_var};
 pub use records::*;
 pub use scalars::{Date, Port, SecretRef, SecretTable};
-pub(crate) use scalars::{UserPassword, literal_secret};
+pub(crate) use scalars::{UserPassword, literal_secret_error};
 pub(crate) use secrets::literal_secrets;
 pub(crate) use templates::{TemplateDir, TemplateFile, read_templates};
 
@@ -43,8 +43,11 @@ pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {
     if layers.has_syntax_error {
         return None;
     }
-    let node = RawNode { value: RawValue::Table(layers.root.clone()), span: layers.main?.start_only() };
-    let mut decoder = Decoder { diagnostics, is_partial: layers.is_partial };
+    let node = RawNode {
+        value: RawValue::Table(layers.root.clone()),
+        span: layers.main_file_span?.shrink_to_start(),
+    };
+    let mut decoder = Decoder { diagnostics, has_missing_layer: layers.has_missing_layer };
     Spec::decode(&node, &mut decoder)
 }
 
@@ -56,7 +59,7 @@ pub(crate) fn read_baseline(id: SourceId, text: &str, diagnostics: &mut Diagnost
 fn decode_file<T: Decode>(id: SourceId, toml: &str, diagnostics: &mut Diagnostics) -> Option<T> {
     let table = parse::parse_toml(id, toml).map_err(|error| diagnostics.push(*error)).ok()?;
     let node = RawNode { value: RawValue::Table(table), span: Sources::span(id, 0..0) };
-    T::decode(&node, &mut Decoder { diagnostics, is_partial: false })
+    T::decode(&node, &mut Decoder { diagnostics, has_missing_layer: false })
 }
 
 #[cfg(test)]

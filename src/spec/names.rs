@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use regex::Regex;
 use validator::Validate;
 
-use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
 use super::raw::{RawNode, RawValue};
-use super::shape::{Describe, Form, Scalar, Shape};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 use crate::diagnostic::Span;
 
 /// Declares a function that checks a string against a pattern and an optional maximum length.
@@ -56,7 +56,7 @@ impl Name {
             return Some(Name(text.to_owned()));
         }
         let help = "use up to 128 letters, digits, `-`, `_` and `.`, and begin with a letter or digit";
-        invalid(span, format!("`{}` cannot be a name", text.escape_debug()), help, decoder)
+        report_invalid(span, format!("`{}` cannot be a name", text.escape_debug()), help, decoder)
     }
 }
 
@@ -68,12 +68,12 @@ impl Decode for Name {
     }
 }
 
-impl Describe for Name {
+impl DescribeSyntax for Name {
     fn shape() -> Shape {
         Shape::Scalar(&Scalar {
             name: "name",
             doc: "Up to 128 letters, digits, `-`, `_` and `.`, beginning with a letter or digit.",
-            forms: &[Form::Text(Some(NAME_PATTERN))],
+            forms: &[ScalarSyntax::Text(Some(NAME_PATTERN))],
         })
     }
 }
@@ -92,22 +92,24 @@ impl Decode for Account {
     const EXPECTED: &'static str = "the name or number of a user or group";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         if is_account(text) {
             return Some(Account(text.clone()));
         }
         let title = format!("systemd does not accept `{}` as a user or group", text.escape_debug());
         let help = "write a name of letters, digits, `_` and `-`, at most 31 characters and not beginning with a digit, or a number";
-        invalid(node.span, title, help, decoder)
+        report_invalid(node.span, title, help, decoder)
     }
 }
 
-impl Describe for Account {
+impl DescribeSyntax for Account {
     fn shape() -> Shape {
         const ACCOUNT: &Scalar = &Scalar {
             name: "account",
             doc: "A system user or group: a name of letters, digits, `_` and `-`, at most 31 characters and not beginning with a digit, or a number as a string.",
-            forms: &[Form::Text(Some("^([A-Za-z_][A-Za-z0-9_-]{0,30}|[0-9]+)$"))],
+            forms: &[ScalarSyntax::Text(Some("^([A-Za-z_][A-Za-z0-9_-]{0,30}|[0-9]+)$"))],
         };
         Shape::Scalar(ACCOUNT)
     }

@@ -75,7 +75,7 @@ impl RawTable {
     }
 
     pub(crate) fn set_with_key_span(&mut self, key: &str, key_span: Span, value: RawValue, span: Span) {
-        let entry = RawEntry { key_span, value: RawNode { value, span }, overrode: Vec::new() };
+        let entry = RawEntry { key_span, value: RawNode { value, span }, overridden_spans: Vec::new() };
         self.entries.insert(key.to_owned(), Box::new(entry));
     }
 }
@@ -85,7 +85,7 @@ pub struct RawEntry {
     pub key_span: Span,
     pub value: RawNode,
     /// Where earlier layers set the same key, oldest first.
-    pub overrode: Vec<Span>,
+    pub overridden_spans: Vec<Span>,
 }
 
 /// One name of an `unset` list.
@@ -93,5 +93,5 @@ pub struct RawEntry {
 pub struct Unset {
     pub name: Spanned<String>,
     /// Whether it removed an entry of an earlier layer.
-    pub used: bool,
+    pub removed_entry: bool,
 }

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use super::decode::{Decode, Decoder, invalid, record, wrong_type};
+use super::decode::{Decode, Decoder, record, report_invalid, report_wrong_type};
 use super::names::is_env_var;
 use super::raw::{RawNode, RawValue};
 use super::secret_file::SecretFile;
-use super::shape::{Describe, Form, Scalar, Shape};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::servers::catalog::VersionRange;
 use crate::servers::value::parse_size;
@@ -17,14 +17,15 @@ impl Decode for bool {
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
             RawValue::Bool(flag) => Some(flag),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for bool {
+impl DescribeSyntax for bool {
     fn shape() -> Shape {
-        const BOOL: &Scalar = &Scalar { name: "boolean", doc: "`true` or `false`.", forms: &[Form::Bool] };
+        const BOOL: &Scalar =
+            &Scalar { name: "boolean", doc: "`true` or `false`.", forms: &[ScalarSyntax::Bool] };
         Shape::Scalar(BOOL)
     }
 }
@@ -35,15 +36,18 @@ impl Decode for i64 {
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
             RawValue::Integer(number) => Some(number),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for i64 {
+impl DescribeSyntax for i64 {
     fn shape() -> Shape {
-        const INTEGER: &Scalar =
-            &Scalar { name: "integer", doc: "A whole number.", forms: &[Form::Integer(i64::MIN, i64::MAX)] };
+        const INTEGER: &Scalar = &Scalar {
+            name: "integer",
+            doc: "A whole number.",
+            forms: &[ScalarSyntax::Integer(i64::MIN, i64::MAX)],
+        };
         Shape::Scalar(INTEGER)
     }
 }
@@ -53,22 +57,25 @@ impl Decode for String {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            RawValue::Text(text) if text.is_empty() => invalid(
+            RawValue::Text(text) if text.is_empty() => report_invalid(
                 node.span,
                 "an empty string has no meaning here",
                 "write a value or remove the key",
                 decoder,
             ),
             RawValue::Text(text) => Some(text.clone()),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for String {
+impl DescribeSyntax for String {
     fn shape() -> Shape {
-        const TEXT: &Scalar =
-            &Scalar { name: "string", doc: "A string that is not empty.", forms: &[Form::Text(None)] };
+        const TEXT: &Scalar = &Scalar {
+            name: "string",
+            doc: "A string that is not empty.",
+            forms: &[ScalarSyntax::Text(None)],
+        };
         Shape::Scalar(TEXT)
     }
 }
@@ -102,12 +109,12 @@ impl Decode for FormatVersion {
     }
 }
 
-impl Describe for FormatVersion {
+impl DescribeSyntax for FormatVersion {
     fn shape() -> Shape {
         const FORMAT: &Scalar = &Scalar {
             name: "format",
             doc: "The version of the language: 1.",
-            forms: &[Form::Integer(FormatVersion::CURRENT, FormatVersion::CURRENT)],
+            forms: &[ScalarSyntax::Integer(FormatVersion::CURRENT, FormatVersion::CURRENT)],
         };
         Shape::Scalar(FORMAT)
     }
@@ -127,18 +134,25 @@ impl Decode for Port {
     const EXPECTED: &'static str = "a port, 1 to 65535";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Integer(number) = node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Integer(number) = node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         match u16::try_from(number) {
             Ok(port) if port > 0 => Some(Port(port)),
-            _ => invalid(node.span, format!("{number} is not a port"), "ports are 1 to 65535", decoder),
+            _ => {
+                report_invalid(node.span, format!("{number} is not a port"), "ports are 1 to 65535", decoder)
+            }
         }
     }
 }
 
-impl Describe for Port {
+impl DescribeSyntax for Port {
     fn shape() -> Shape {
-        const PORT: &Scalar =
-            &Scalar { name: "port", doc: "A TCP port, 1 to 65535.", forms: &[Form::Integer(1, 65535)] };
+        const PORT: &Scalar = &Scalar {
+            name: "port",
+            doc: "A TCP port, 1 to 65535.",
+            forms: &[ScalarSyntax::Integer(1, 65535)],
+        };
         Shape::Scalar(PORT)
     }
 }
@@ -154,27 +168,32 @@ impl Decode for ByteSize {
         match &node.value {
             RawValue::Integer(number) => match u64::try_from(*number) {
                 Ok(bytes) => Some(ByteSize(bytes)),
-                Err(_) => invalid(node.span, "a size cannot be negative", "write a number of bytes", decoder),
+                Err(_) => {
+                    report_invalid(node.span, "a size cannot be negative", "write a number of bytes", decoder)
+                }
             },
             RawValue::Text(text) => match parse_size(text) {
                 Ok(bytes) => Some(ByteSize(bytes)),
                 Err(reason) => {
                     let title = format!("`{}` is not a size", text.escape_debug());
-                    invalid(node.span, title, &reason.to_string(), decoder)
+                    report_invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for ByteSize {
+impl DescribeSyntax for ByteSize {
     fn shape() -> Shape {
         const SIZE: &Scalar = &Scalar {
             name: "size",
             doc: "A number of bytes, or a text such as `\"512mb\"`: `kb`, `mb` and `gb` count by 1024, `k`, `m` \
                   and `g` by 1000.",
-            forms: &[Form::Integer(0, i64::MAX), Form::Text(Some("^[0-9]+([bB]|[kKmMgG][bB]?)?$"))],
+            forms: &[
+                ScalarSyntax::Integer(0, i64::MAX),
+                ScalarSyntax::Text(Some("^[0-9]+([bB]|[kKmMgG][bB]?)?$")),
+            ],
         };
         Shape::Scalar(SIZE)
     }
@@ -189,25 +208,25 @@ impl Decode for VersionRange {
                 Ok(range) => Some(range),
                 Err(reason) => {
                     let title = format!("`{}` is not a version", text.escape_debug());
-                    invalid(node.span, title, &reason.to_string(), decoder)
+                    report_invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
             RawValue::Float(_) => {
                 // There is no automatic fix: the TOML parser has already turned 8.10 into 8.1.
                 let help = "write it in quotes: as numbers, 8.10 and 8.1 are the same";
-                invalid(node.span, "a version is a string, not a number", help, decoder)
+                report_invalid(node.span, "a version is a string, not a number", help, decoder)
             }
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for VersionRange {
+impl DescribeSyntax for VersionRange {
     fn shape() -> Shape {
         const VERSION: &Scalar = &Scalar {
             name: "version",
             doc: "A minor version (`\"7.2\"`, any patch of it) or a patch release (`\"7.2.6\"`).",
-            forms: &[Form::Text(Some(r"^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){1,2}$"))],
+            forms: &[ScalarSyntax::Text(Some(r"^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*)){1,2}$"))],
         };
         Shape::Scalar(VERSION)
     }
@@ -268,18 +287,23 @@ impl Decode for SecretRef {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         if matches!(node.value, RawValue::Text(_) | RawValue::Integer(_)) {
-            decoder.diagnostics.push(literal_secret(Spanned::new("a password", node.span)));
+            decoder.diagnostics.push(literal_secret_error(Spanned::new("a password", node.span)));
             return None;
         }
         if let RawValue::Table(table) = &node.value
             && let Some(entry) = table.entries.get("hashed")
         {
             let help = "refer to the password itself: the server needs it here, not its hash";
-            return invalid(entry.key_span, "`hashed` is only for passwords of ACL users", help, decoder);
+            return report_invalid(
+                entry.key_span,
+                "`hashed` is only for passwords of ACL users",
+                help,
+                decoder,
+            );
         }
         if let Some((key, value)) = unknown_reference_entry(node) {
             decoder.diagnostics.push(if implies_literal_secret(&key.value) {
-                literal_secret(Spanned::new("a password", value))
+                literal_secret_error(Spanned::new("a password", value))
             } else {
                 unknown_reference(&key)
             });
@@ -290,7 +314,7 @@ impl Decode for SecretRef {
             (Some(name), None) if is_env_var(&name) && is_reserved_variable(&name) => {
                 let title =
                     format!("the variable `{}` has a special meaning for shells or servers", name.value);
-                invalid(name.span, title, "use a variable with another name for the secret", decoder)
+                report_invalid(name.span, title, "use a variable with another name for the secret", decoder)
             }
             (Some(name), None) if is_env_var(&name) => Some(SecretRef::Env(name.value)),
             (Some(name), None) => {
@@ -305,19 +329,19 @@ impl Decode for SecretRef {
             }
             (None, Some(path)) => Some(SecretRef::File(path.value.0)),
             (Some(_), Some(_)) => {
-                invalid(node.span, "a secret has one source", "keep either `env` or `file`", decoder)
+                report_invalid(node.span, "a secret has one source", "keep either `env` or `file`", decoder)
             }
             (None, None) if matches!(&node.value, RawValue::Table(table) if !table.entries.is_empty()) => {
                 None
             }
-            (None, None) => wrong_type(node, Self::EXPECTED, decoder),
+            (None, None) => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for SecretRef {
+impl DescribeSyntax for SecretRef {
     fn shape() -> Shape {
-        Shape::OneKey(SecretTable::RECORD)
+        Shape::ExactlyOneKey(SecretTable::RECORD)
     }
 }
 
@@ -349,9 +373,9 @@ impl Decode for UserPassword {
     }
 }
 
-impl Describe for UserPassword {
+impl DescribeSyntax for UserPassword {
     fn shape() -> Shape {
-        Shape::OneKey(UserPasswordTable::RECORD)
+        Shape::ExactlyOneKey(UserPasswordTable::RECORD)
     }
 }
 
@@ -393,7 +417,7 @@ fn is_reserved_variable(name: &str) -> bool {
 }
 
 /// The diagnostic for a secret written into the spec.
-pub(crate) fn literal_secret(description: Spanned<&str>) -> Diagnostic {
+pub(crate) fn literal_secret_error(description: Spanned<&str>) -> Diagnostic {
     let title = format!("{} is written in the spec", description.value);
     Diagnostic::new(builtin::LITERAL_SECRET, description.span, title)
         .help("name its source: `{ env = \"NAME\" }` or `{ file = \"/path\" }`")
@@ -422,9 +446,9 @@ impl<T: Decode> Decode for OneOrMany<T> {
     }
 }
 
-impl<T: Describe> Describe for OneOrMany<T> {
+impl<T: DescribeSyntax> DescribeSyntax for OneOrMany<T> {
     fn shape() -> Shape {
-        Shape::Either(vec![T::shape(), Vec::<Spanned<T>>::shape()])
+        Shape::AnyOf(vec![T::shape(), Vec::<Spanned<T>>::shape()])
     }
 }
 
@@ -449,7 +473,7 @@ impl Decode for Date {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let (RawValue::Datetime(text) | RawValue::Text(text)) = &node.value else {
-            return wrong_type(node, Self::EXPECTED, decoder);
+            return report_wrong_type(node, Self::EXPECTED, decoder);
         };
         match text.parse::<toml::value::Datetime>() {
             Ok(toml::value::Datetime { date: Some(date), time: None, offset: None }) => {
@@ -457,16 +481,19 @@ impl Decode for Date {
             }
             _ => {
                 let title = format!("`{}` is not a date", text.escape_debug());
-                invalid(node.span, title, "write year-month-day, such as 2027-03-01", decoder)
+                report_invalid(node.span, title, "write year-month-day, such as 2027-03-01", decoder)
             }
         }
     }
 }
 
-impl Describe for Date {
+impl DescribeSyntax for Date {
     fn shape() -> Shape {
-        const DATE: &Scalar =
-            &Scalar { name: "date", doc: "A date: `2027-03-01`, as a string in JSON.", forms: &[Form::Date] };
+        const DATE: &Scalar = &Scalar {
+            name: "date",
+            doc: "A date: `2027-03-01`, as a string in JSON.",
+            forms: &[ScalarSyntax::Date],
+        };
         Shape::Scalar(DATE)
     }
 }
@@ -507,25 +534,27 @@ impl Decode for ArtifactPath {
     const EXPECTED: &'static str = "a file name or a relative path such as \"monitoring/targets.json\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         match ArtifactPath::rejection_reason(text) {
             None => Some(ArtifactPath(text.clone())),
             Some(reason) => {
                 let title = format!("`{}` cannot be the path of a file: {reason}", text.escape_debug());
                 let help =
                     "write a file name, or a path below the folder such as \"monitoring/targets.json\"";
-                invalid(node.span, title, help, decoder)
+                report_invalid(node.span, title, help, decoder)
             }
         }
     }
 }
 
-impl Describe for ArtifactPath {
+impl DescribeSyntax for ArtifactPath {
     fn shape() -> Shape {
         const PATH: &Scalar = &Scalar {
             name: "path of an artifact",
             doc: "A file name, or a path below a folder: `monitoring/targets.json`. No part is empty or begins with `.`.",
-            forms: &[Form::Text(Some(ArtifactPath::PATTERN))],
+            forms: &[ScalarSyntax::Text(Some(ArtifactPath::PATTERN))],
         };
         Shape::Scalar(PATH)
     }
@@ -543,9 +572,9 @@ impl Decode for FileMode {
             RawValue::Text(text) => text,
             RawValue::Integer(_) => {
                 let help = "write it as a string, such as \"0644\": TOML would read the number as decimal";
-                return invalid(node.span, "permissions are a string, not a number", help, decoder);
+                return report_invalid(node.span, "permissions are a string, not a number", help, decoder);
             }
-            _ => return wrong_type(node, Self::EXPECTED, decoder),
+            _ => return report_wrong_type(node, Self::EXPECTED, decoder),
         };
         let has_three_digits = text.len() == 3 || text.len() == 4 && text.starts_with('0');
         let mode = u32::from_str_radix(text, 8).ok().filter(|_| has_three_digits && !text.starts_with('+'));
@@ -554,11 +583,11 @@ impl Decode for FileMode {
             Some(_) => {
                 let title = format!("`{text}` is not allowed for a rendered file");
                 let help = "only the owner may write it, and must be able to read it: \"0644\", \"0640\", \"0600\", \"0755\"";
-                invalid(node.span, title, help, decoder)
+                report_invalid(node.span, title, help, decoder)
             }
             None => {
                 let title = format!("`{}` is not a file mode", text.escape_debug());
-                invalid(
+                report_invalid(
                     node.span,
                     title,
                     "write three octal digits, with or without a leading 0: \"0644\"",
@@ -569,12 +598,12 @@ impl Decode for FileMode {
     }
 }
 
-impl Describe for FileMode {
+impl DescribeSyntax for FileMode {
     fn shape() -> Shape {
         const MODE: &Scalar = &Scalar {
             name: "file mode",
             doc: "Permissions of a file, as for `chmod`: `\"0644\"`, `\"0755\"`. The owner can read and write it, nobody else can write it.",
-            forms: &[Form::Text(Some("^0?[67][0145][0145]$"))],
+            forms: &[ScalarSyntax::Text(Some("^0?[67][0145][0145]$"))],
         };
         Shape::Scalar(MODE)
     }

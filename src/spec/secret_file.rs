@@ -1,8 +1,8 @@
 //! The path of a file that contains a secret.
 
-use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
 use super::raw::{RawNode, RawValue};
-use super::shape::{Describe, Form, Scalar, Shape};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 use crate::diagnostic::{Diagnostic, builtin};
 
 /// The absolute path of a file that contains a secret. A relative path would depend on the working directory, and only
@@ -14,14 +14,16 @@ impl Decode for SecretFile {
     const EXPECTED: &'static str = "an absolute path such as \"/run/secrets/sessions\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         if text.len() > 1 && text.starts_with('/') {
             return Some(SecretFile(text.clone()));
         }
         let title = "the path of a secret file must be absolute";
         let help = "write its path on the hosts, such as `/run/secrets/sessions`";
         if looks_like_a_path(text) {
-            return invalid(node.span, title, help, decoder);
+            return report_invalid(node.span, title, help, decoder);
         }
         // Do not show it: it may be the password itself.
         decoder.diagnostics.push(
@@ -33,12 +35,12 @@ impl Decode for SecretFile {
     }
 }
 
-impl Describe for SecretFile {
+impl DescribeSyntax for SecretFile {
     fn shape() -> Shape {
         const FILE: &Scalar = &Scalar {
             name: "file of a secret",
             doc: "An absolute path on the hosts: `/run/secrets/sessions`.",
-            forms: &[Form::Text(Some("^/."))],
+            forms: &[ScalarSyntax::Text(Some("^/."))],
         };
         Shape::Scalar(FILE)
     }

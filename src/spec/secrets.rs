@@ -25,7 +25,7 @@ const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset",
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// The spans to redact in a TOML or JSON file. If it does not parse or has only comments, that is the whole file.
-pub(crate) fn in_layer(id: SourceId, source: &Source) -> Vec<Span> {
+pub(crate) fn secret_spans_in_layer(id: SourceId, source: &Source) -> Vec<Span> {
     let text = &source.text;
     let Some(root) = parse(id, source).ok().filter(|root| text.is_empty() || !root.entries.is_empty()) else {
         return vec![Sources::span(id, 0..text.len())];
@@ -40,7 +40,7 @@ pub(crate) fn in_layer(id: SourceId, source: &Source) -> Vec<Span> {
 
 /// The spans to redact in a server's configuration file, in addition to the passwords that `import` reads from its
 /// directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
-pub(crate) fn in_conf(id: SourceId, source: &Source) -> Vec<Span> {
+pub(crate) fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
     let mut finder = SecretFinder { text: &source.text, ranges: Vec::new() };
     for (index, line) in source.text.lines().enumerate() {
         let range = source.line_range(index + 1);
@@ -101,13 +101,13 @@ impl SecretFinder<'_> {
             {
                 self.ranges.push(entry.key_span.range());
             }
-            self.add_text_after(entry.key_span.range(), |word, _| is_secret_directive(word));
+            self.redact_after_secret_name(entry.key_span.range(), |word, _| is_secret_directive(word));
             let is_secret = match (key.as_str(), &entry.value.value) {
                 ("env", RawValue::Text(name)) if is_env_var(name) => false,
                 ("file", RawValue::Text(_)) => false,
                 ("auth", RawValue::Text(_) | RawValue::List(_)) => true,
                 // A host named `auth-1` or the lint `shared-password` is not a misspelled secret key.
-                (_, RawValue::Table(_)) if key_index().maps.contains(table_key) => in_secret,
+                (_, RawValue::Table(_)) if key_index().name_map_keys.contains(table_key) => in_secret,
                 _ => in_secret || (table_key != "lints" && may_hold_secret(key)),
             };
             self.visit_value(key, &entry.value, is_secret);
@@ -127,7 +127,7 @@ impl SecretFinder<'_> {
             }
             _ if is_secret => self.ranges.push(node.span.range()),
             _ => {
-                self.add_text_after(node.span.range(), |word, _| is_secret_directive(word));
+                self.redact_after_secret_name(node.span.range(), |word, _| is_secret_directive(word));
                 self.add_acl_passwords(node.span.range());
                 if matches!(key, "rules" | "user") {
                     self.add_malformed_acl_passwords(node.span.range());
@@ -148,7 +148,7 @@ impl SecretFinder<'_> {
     fn visit_line(&mut self, range: Range<usize>) {
         let line = &self.text[range.clone()];
         let name = line.split(is_separator).find(|word| !matches!(*word, "" | "sentinel"));
-        self.add_text_after(range.clone(), |word, tail| {
+        self.redact_after_secret_name(range.clone(), |word, tail| {
             // A word before `=` or `:` names a setting, unless it is part of an ACL pattern such as `~auth:*`.
             let is_key = name == Some(word)
                 || (tail.trim_start().starts_with(['=', ':']) && !word.contains(['~', '&']));
@@ -161,7 +161,7 @@ impl SecretFinder<'_> {
     }
 
     /// Redacts everything after the first word that `names_secret` accepts, given the word and the text after it.
-    fn add_text_after(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
+    fn redact_after_secret_name(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
         let mut rest = self.text[range.clone()].trim_end_matches(QUOTES);
         let end = range.start + rest.len();
         while let Some(word_len) = rest.find(is_separator) {
@@ -237,14 +237,14 @@ fn is_literal_secret(name: &str, text: &str) -> bool {
 pub(crate) fn may_hold_secret(key: &str) -> bool {
     let key = key.trim().to_ascii_lowercase().replace('_', "-");
     let key_index = key_index();
-    if key_index.secret.contains(key.as_str()) {
+    if key_index.secret_keys.contains(key.as_str()) {
         return true;
     }
-    if key_index.public.contains(key.as_str()) || catalog::directive(Engine::Redis, &key).is_some() {
+    if key_index.non_secret_keys.contains(key.as_str()) || catalog::directive(Engine::Redis, &key).is_some() {
         return false;
     }
     let is_similar = SECRET_KEY_FRAGMENTS.iter().any(|part| key.contains(part))
-        || closest_match(&key, key_index.secret.iter().copied()).is_some();
+        || closest_match(&key, key_index.secret_keys.iter().copied()).is_some();
     // Looked up last, because that reads the data of all engines.
     let is_known = || {
         memcached::option(&key).is_some()
@@ -258,26 +258,26 @@ pub(crate) fn may_hold_secret(key: &str) -> bool {
 
 /// Whether a key of the language or a directive holds a secret.
 fn is_secret_key(name: &str) -> bool {
-    key_index().secret.contains(name.to_ascii_lowercase().as_str())
+    key_index().secret_keys.contains(name.to_ascii_lowercase().as_str())
 }
 
 /// The keys of the language and the directives that hold secrets, and all other keys of the language.
 struct KeyIndex {
-    secret: BTreeSet<&'static str>,
+    secret_keys: BTreeSet<&'static str>,
     secret_directives: Vec<&'static str>,
-    public: BTreeSet<&'static str>,
+    non_secret_keys: BTreeSet<&'static str>,
     /// Keys of tables whose entries the user names, such as `hosts`.
-    maps: BTreeSet<&'static str>,
+    name_map_keys: BTreeSet<&'static str>,
 }
 
 fn key_index() -> &'static KeyIndex {
     static INDEX: OnceLock<KeyIndex> = OnceLock::new();
     INDEX.get_or_init(|| {
         let mut key_index = KeyIndex {
-            secret: catalog::secret_setting_names().collect(),
+            secret_keys: catalog::secret_setting_names().collect(),
             secret_directives: catalog::secret_setting_names().collect(),
-            public: BTreeSet::new(),
-            maps: BTreeSet::new(),
+            non_secret_keys: BTreeSet::new(),
+            name_map_keys: BTreeSet::new(),
         };
         key_index.add_fields(Spec::RECORD.fields);
         key_index
@@ -288,30 +288,33 @@ impl KeyIndex {
     fn add_fields(&mut self, fields: &'static [Field]) {
         for field in fields {
             let shape = (field.shape)();
-            if matches!(shape, Shape::Names(_)) {
-                self.maps.insert(field.key);
+            if matches!(shape, Shape::NameMap(_)) {
+                self.name_map_keys.insert(field.key);
             }
-            if self.add_shape(&shape) { &mut self.secret } else { &mut self.public }.insert(field.key);
+            if self.add_shape(&shape) { &mut self.secret_keys } else { &mut self.non_secret_keys }
+                .insert(field.key);
         }
     }
 
     /// Collects the names in a shape, and returns whether the shape itself is a secret.
     fn add_shape(&mut self, shape: &Shape) -> bool {
         match shape {
-            Shape::OneKey(_) => true,
+            Shape::ExactlyOneKey(_) => true,
             Shape::Record(record) | Shape::WithSentinelSettings(record) => {
                 self.add_fields(record.fields);
                 false
             }
-            Shape::List(item) | Shape::Names(item) => self.add_shape(item),
-            Shape::Either(choices) => {
+            Shape::List(item) | Shape::NameMap(item) => self.add_shape(item),
+            Shape::AnyOf(choices) => {
                 // `any` would stop at the first secret, but all shapes must be read.
                 let secret = choices.iter().filter(|choice| self.add_shape(choice)).count();
                 secret > 0
             }
-            Shape::Scalar(_) | Shape::Words(_) | Shape::Lints(_) | Shape::Config | Shape::KernelSettings => {
-                false
-            }
+            Shape::Scalar(_)
+            | Shape::Keywords(_)
+            | Shape::Lints(_)
+            | Shape::Config
+            | Shape::KernelSettings => false,
         }
     }
 }
@@ -337,7 +340,7 @@ mod tests {
             ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
             ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
         ] {
-            assert_eq!(redacted(in_layer, text), [secret]);
+            assert_eq!(redacted(secret_spans_in_layer, text), [secret]);
         }
     }
 
@@ -345,31 +348,34 @@ mod tests {
     fn references_and_names_are_not_redacted() {
         let text = "passwords = [{ env = 'A' }, { file = '/a' }] # ask the author\nunset = ['requirepass', 'hz']\n\
                     auth-user = 'z'\nlints.shared-password = 'allow'\n[redis.passports]\nversion = '7.2'";
-        assert_eq!(redacted(in_layer, text), [""; 0]);
+        assert_eq!(redacted(secret_spans_in_layer, text), [""; 0]);
     }
 
     #[test]
     fn a_layer_that_does_not_parse_is_redacted_entirely() {
         let text = "a = 1\nTOKEN=hunter2\n";
-        assert_eq!(redacted(in_layer, text), [text]);
+        assert_eq!(redacted(secret_spans_in_layer, text), [text]);
     }
 
     #[test]
     fn commented_and_malformed_conf_lines_are_redacted() {
         let text =
             "hz 10\n# it's fine\n# sentinel auth-pass m a\nrequirepass=b\nmastrauth \"c\n# user u on >d\n";
-        assert_eq!(redacted(in_conf, text), ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]);
+        assert_eq!(
+            redacted(secret_spans_in_conf, text),
+            ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]
+        );
     }
 
     #[test]
     fn ordinary_conf_lines_are_not_redacted() {
         let text = "dir \"/var/lib\ntls-auth-clients no\ntls-key-file /run/secrets/key # a > b\nuser a nopass ~auth:* +auth bad\n";
-        assert_eq!(redacted(in_conf, text), [""; 0]);
+        assert_eq!(redacted(secret_spans_in_conf, text), [""; 0]);
     }
 
     #[test]
     fn every_secret_key_counts_as_a_mention() {
-        for key in &key_index().secret {
+        for key in &key_index().secret_keys {
             assert!(mentions_secret(key), "{key}");
         }
         assert!(mentions_secret("user a on >b") && !mentions_secret("{% if a > b %}"));

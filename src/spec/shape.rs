@@ -2,12 +2,12 @@
 //! declaration that also decodes them. The JSON Schema and the language reference are generated from it.
 
 /// A type that describes its syntax.
-pub trait Describe {
+pub trait DescribeSyntax {
     fn shape() -> Shape;
 
     /// The syntax of a table that maps user-chosen names to values of this type.
-    fn named() -> Shape {
-        Shape::Names(Box::new(Self::shape()))
+    fn map_shape() -> Shape {
+        Shape::NameMap(Box::new(Self::shape()))
     }
 }
 
@@ -16,16 +16,16 @@ pub trait Describe {
 pub enum Shape {
     Scalar(&'static Scalar),
     /// One of a list of keywords.
-    Words(&'static Words),
+    Keywords(&'static Keywords),
     /// A table with the keys of a record.
     Record(&'static Record),
     /// A table with exactly one of the keys of a record.
-    OneKey(&'static Record),
+    ExactlyOneKey(&'static Record),
     /// A table with the keys of a record and Sentinel's settings for one monitored primary.
     WithSentinelSettings(&'static Record),
     List(Box<Shape>),
     /// A table whose keys are names that the user chose.
-    Names(Box<Shape>),
+    NameMap(Box<Shape>),
     /// A table whose keys are names of lints.
     Lints(Box<Shape>),
     /// A table of server settings.
@@ -33,7 +33,7 @@ pub enum Shape {
     /// A table of kernel settings; dots in their names can be written as TOML tables.
     KernelSettings,
     /// Any of these.
-    Either(Vec<Shape>),
+    AnyOf(Vec<Shape>),
 }
 
 /// A kind of single value.
@@ -43,12 +43,12 @@ pub struct Scalar {
     pub name: &'static str,
     pub doc: &'static str,
     /// How it may be written.
-    pub forms: &'static [Form],
+    pub forms: &'static [ScalarSyntax],
 }
 
 /// A way to write a single value.
 #[derive(Debug, Clone, Copy)]
-pub enum Form {
+pub enum ScalarSyntax {
     Bool,
     /// A whole number within bounds, both included.
     Integer(i64, i64),
@@ -59,19 +59,19 @@ pub enum Form {
 
 /// A list of keywords to choose from.
 #[derive(Debug)]
-pub struct Words {
+pub struct Keywords {
     /// Its name in messages, with an article: `a topology`.
-    pub what: &'static str,
+    pub expecting: &'static str,
     pub doc: &'static str,
     /// Each keyword with its documentation.
-    pub words: &'static [(&'static str, &'static str)],
+    pub keywords: &'static [(&'static str, &'static str)],
 }
 
 /// A record of the language.
 #[derive(Debug)]
 pub struct Record {
     /// Its name in messages, with an article: `a deployment`.
-    pub what: &'static str,
+    pub expecting: &'static str,
     pub doc: &'static str,
     /// Its keys, in declaration order.
     pub fields: &'static [Field],

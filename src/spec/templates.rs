@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::Spec;
-use super::load::{self, Layers, ReadText, normalize, unreadable_help};
+use super::load::{self, FileReader, Layers, normalize_path, unreadable_help};
 use crate::diagnostic::{Diagnostic, Diagnostics, SourceId, Span, Spanned, builtin};
 
 /// The extension of templates. Other files in the directory are ignored.
@@ -18,7 +18,7 @@ pub struct TemplateDir {
     /// Sorted by name.
     pub files: Vec<TemplateFile>,
     /// A file was unreadable, so a template that seems to be missing may exist.
-    pub is_partial: bool,
+    pub has_unreadable_file: bool,
 }
 
 #[derive(Clone)]
@@ -49,16 +49,16 @@ impl TemplateDir {
 pub(crate) fn read_templates(
     spec: &Spec,
     layers: &mut Layers,
-    reader: &dyn ReadText,
+    reader: &dyn FileReader,
     diagnostics: &mut Diagnostics,
 ) {
     let Some(declared) = &spec.templates else { return };
     let layer = Path::new(&layers.sources.get(declared.span.source).name).parent().unwrap_or(Path::new(""));
-    let dir = normalize(&layer.join(&declared.value));
+    let dir = normalize_path(&layer.join(&declared.value));
     let mut templates = TemplateDir { path: Some(declared.clone()), ..TemplateDir::default() };
     match reader.list(if dir.as_os_str().is_empty() { Path::new(".") } else { &dir }) {
         Err(reason) => {
-            templates.is_partial = true;
+            templates.has_unreadable_file = true;
             let title =
                 format!("cannot read the folder of templates `{}`: {reason}", declared.value.escape_debug());
             diagnostics.push(
@@ -86,7 +86,7 @@ impl TemplateDir {
         name: String,
         span: Span,
         layers: &mut Layers,
-        reader: &dyn ReadText,
+        reader: &dyn FileReader,
         diagnostics: &mut Diagnostics,
     ) {
         let path = dir.join(&name);
@@ -96,7 +96,7 @@ impl TemplateDir {
                 self.files.push(TemplateFile { name, source, text });
             }
             Err(reason) => {
-                self.is_partial = true;
+                self.has_unreadable_file = true;
                 let title = format!("cannot read the template `{}`: {reason}", name.escape_debug());
                 let mut diagnostic = Diagnostic::new(builtin::UNREADABLE_TEMPLATE, span, title);
                 diagnostic.help.extend(reader.access_help(&path).map(Into::into));

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::cli::{BINARY, cachewright, combined};
+use crate::support::cli::{BINARY, cachewright, stdout_and_stderr};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -18,7 +18,7 @@ const SPEC: &str =
 fn check(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = cachewright();
     let output = command.arg("check").args(arguments).current_dir(dir).output().unwrap();
-    (output.status.code(), combined(&output))
+    (output.status.code(), stdout_and_stderr(&output))
 }
 
 #[test]

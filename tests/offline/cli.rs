@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::support::cli::{Run, cachewright, capture, run_in};
 use crate::support::files::{repo_path, tree};
 
-const VALID: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+const VALID_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"standalone\"\nhosts = [\"a\"]\n";
 const CANARY: &str = "c4n4ry-b1rd";
 
@@ -28,9 +28,10 @@ fn spec_dir(spec: &str) -> (TempDir, PathBuf) {
 
 #[test]
 fn check_exit_codes_distinguish_findings_from_usage_errors() {
-    let (_dir, valid) = spec_dir(VALID);
-    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
-    let (_dir, with_warning) = spec_dir(&format!("{VALID}config = {{ slave-serve-stale-data = true }}\n"));
+    let (_dir, valid) = spec_dir(VALID_SPEC);
+    let (_dir, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
+    let (_dir, with_warning) =
+        spec_dir(&format!("{VALID_SPEC}config = {{ slave-serve-stale-data = true }}\n"));
     let check = |specs: &[&Path]| capture(cachewright().arg("check").args(specs)).code;
     assert_eq!(check(&[&valid]), Some(0));
     assert_eq!(check(&[&wrong]), Some(1));
@@ -76,16 +77,16 @@ fn a_hyphen_is_standard_input() {
         let output = child.wait_with_output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
-    assert_eq!(checked(VALID).0, Some(0));
-    let (code, out) = checked(&VALID.replace("hosts = [\"a\"]", "hosts = [\"b\"]"));
+    assert_eq!(checked(VALID_SPEC).0, Some(0));
+    let (code, out) = checked(&VALID_SPEC.replace("hosts = [\"a\"]", "hosts = [\"b\"]"));
     assert_eq!(code, Some(1));
     assert!(out.contains("<stdin>:8"), "{out}");
 }
 
 #[test]
 fn json_is_one_document_for_all_specs() {
-    let (_dir, valid) = spec_dir(VALID);
-    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
+    let (_dir, valid) = spec_dir(VALID_SPEC);
+    let (_dir, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
     let document = |specs: &[&Path]| -> serde_json::Value {
         let run = capture(cachewright().args(["check", "--format", "json"]).args(specs));
         assert!(run.err.is_empty(), "{}", run.err);
@@ -129,14 +130,14 @@ fn rendering_twice_gives_the_same_bytes() {
 
 #[test]
 fn output_is_complete_or_not_written() {
-    let (temp, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
+    let (temp, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
     let out = temp.path().join("out");
     let refused = capture(cachewright().arg("render").arg(&wrong).arg("-o").arg(&out));
     assert_eq!(refused.code, Some(1));
     assert!(!out.exists() && refused.out.is_empty());
 
     // A file has the name of the output directory. Unlike missing permissions, this also fails for root.
-    let (temp, valid) = spec_dir(VALID);
+    let (temp, valid) = spec_dir(VALID_SPEC);
     let out = temp.path().join("out");
     std::fs::write(&out, "in the way").unwrap();
     let refused = capture(cachewright().arg("render").arg(&valid).arg("-o").arg(&out));
@@ -254,7 +255,7 @@ fn a_closed_pipe_does_not_panic() {
 
 #[test]
 fn colour_can_be_chosen() {
-    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
+    let (_dir, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
     let colored = |args: &[&str], no_color: Option<&str>| {
         let mut command = cachewright();
         command.args(args).arg("check").arg(&wrong);
@@ -274,7 +275,7 @@ fn colour_can_be_chosen() {
 /// annotations of `--format github`.
 #[track_caller]
 fn assert_no_control_sequences(run: &Run, description: &str) {
-    for line in run.all().lines() {
+    for line in run.combined_output().lines() {
         let hidden = |c: char| c.is_control() || ('\u{202a}'..='\u{202e}').contains(&c);
         assert!(!line.contains(hidden), "{description}: {line:?}");
         let ours = description.contains("github") && line.starts_with("::error file=");
@@ -286,7 +287,7 @@ fn assert_no_control_sequences(run: &Run, description: &str) {
 #[test]
 fn control_sequences_from_specs_and_servers_are_escaped() {
     let (temp, path) = spec_dir(&format!(
-        "{VALID}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
+        "{VALID_SPEC}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
     ));
     let payload = "\\u001b[2J\\u009b\\r\\n::error::x ##[add-mask]x\\u202e\\u001b[31m";
     std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace('@', payload)).unwrap();
@@ -299,10 +300,10 @@ fn control_sequences_from_specs_and_servers_are_escaped() {
         &["why", "spec.toml", "\u{1b}[2J\n::error::x"],
     ] {
         let run = capture(cachewright().current_dir(&temp).args(args));
-        assert_ne!(run.code, Some(0), "{}", run.all());
+        assert_ne!(run.code, Some(0), "{}", run.combined_output());
         assert_no_control_sequences(&run, &args.join(" "));
         let colored = capture(cachewright().current_dir(&temp).args(["--color", "always"]).args(args));
-        assert!(!colored.all().contains("\u{1b}[2J"), "{}", colored.all());
+        assert!(!colored.combined_output().contains("\u{1b}[2J"), "{}", colored.combined_output());
     }
 
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -314,10 +315,10 @@ fn control_sequences_from_specs_and_servers_are_escaped() {
             let _ = client.write_all("-ERR \u{1b}[2J\u{9b}\u{202e} ::error::x ##[error]x\r\n".as_bytes());
         }
     });
-    std::fs::write(&path, format!("{VALID}port = {port}\n")).unwrap();
+    std::fs::write(&path, format!("{VALID_SPEC}port = {port}\n")).unwrap();
     for format in ["human", "json", "junit", "github", "sarif", "prometheus"] {
         let run = capture(cachewright().arg("drift").arg(&path).args(["--format", format]));
-        assert_eq!(run.code, Some(3), "{}", run.all());
+        assert_eq!(run.code, Some(3), "{}", run.combined_output());
         assert_no_control_sequences(&run, format);
     }
 }
@@ -332,22 +333,22 @@ fn specs_only_read_allowed_files() {
         std::fs::write(path_of(path), text).unwrap();
     };
     let extends = |layer: &str| format!("extends = [\"{layer}\"]\n");
-    write("private/base.toml", VALID);
+    write("private/base.toml", VALID_SPEC);
     write("private/a.j2", "a");
     // `.git` is a file here, as in a git worktree or submodule.
     write("repo/.git", "gitdir: elsewhere\n");
-    write("repo/base.toml", VALID);
+    write("repo/base.toml", VALID_SPEC);
     write("repo/prod/inside.toml", &extends("../base.toml"));
     write("repo/prod/outside.toml", &extends("../../private/base.toml"));
     write("repo/prod/absolute.toml", &extends(path_of("private/base.toml").to_str().unwrap()));
     write("repo/prod/linked.toml", &extends("link.toml"));
-    write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{VALID}"));
-    write("repo/prod/template.toml", &format!("templates = \"own\"\n{VALID}"));
+    write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{VALID_SPEC}"));
+    write("repo/prod/template.toml", &format!("templates = \"own\"\n{VALID_SPEC}"));
     write("repo/prod/own/x", "");
     let link = |to: &str, from: &str| std::os::unix::fs::symlink(to, path_of(from)).unwrap();
     link("../../private/base.toml", "repo/prod/link.toml");
     link("../../../private/a.j2", "repo/prod/own/a.j2");
-    write("alone/base.toml", VALID);
+    write("alone/base.toml", VALID_SPEC);
     write("alone/inside.toml", &extends("base.toml"));
     write("alone/prod/outside.toml", &extends("../base.toml"));
 
@@ -363,10 +364,15 @@ fn specs_only_read_allowed_files() {
         ("alone/inside.toml", false),
     ] {
         let run = capture(cachewright().arg("check").arg(path_of(spec)));
-        assert_eq!(run.all().contains("it is outside"), refused, "{spec}: {}", run.all());
+        assert_eq!(
+            run.combined_output().contains("it is outside"),
+            refused,
+            "{spec}: {}",
+            run.combined_output()
+        );
         assert_eq!(run.out.contains("`--allow-path DIR`"), refused, "{spec}: {}", run.out);
         let allowed = capture(cachewright().arg("check").arg(path_of(spec)).arg("--allow-path").arg(&allow));
-        assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.all());
+        assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.combined_output());
     }
     let run = capture(cachewright().arg("check").arg("prod/outside.toml").current_dir(path_of("alone")));
     assert!(run.out.contains("--allow-path"), "{}", run.out);
@@ -386,7 +392,7 @@ fn endless_files_are_rejected() {
     ] {
         std::fs::write(&path, format!("extends = [\"{layer}\"]\n")).unwrap();
         let run = capture(cachewright().arg("check").arg(&path).args(["--allow-path", "/dev"]));
-        assert_eq!(run.code, Some(1), "{}", run.all());
+        assert_eq!(run.code, Some(1), "{}", run.combined_output());
         assert!(run.out.contains(reason), "{}", run.out);
     }
 }
@@ -434,7 +440,7 @@ fn secrets_from_the_environment_are_not_rendered() {
     ] {
         let run = with_secrets(cachewright().args(&args));
         assert_eq!(run.code, Some(0), "{args:?}: {}", run.err);
-        assert!(!run.all().contains(CANARY), "{args:?}");
+        assert!(!run.combined_output().contains(CANARY), "{args:?}");
     }
     let has_canary = |bytes: &[u8]| bytes.windows(CANARY.len()).any(|window| window == CANARY.as_bytes());
     assert!(!tree(&out).values().any(|bytes| has_canary(bytes)));
@@ -444,7 +450,7 @@ fn secrets_from_the_environment_are_not_rendered() {
         cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&secrets_out),
     );
     assert_eq!(rendered.code, Some(0), "{}", rendered.err);
-    assert!(!rendered.all().contains(CANARY));
+    assert!(!rendered.combined_output().contains(CANARY));
     let mut files_with_secrets = 0;
     for (path, _) in tree(&secrets_out).iter().filter(|(_, bytes)| has_canary(bytes)) {
         use std::os::unix::fs::PermissionsExt;
@@ -460,7 +466,9 @@ fn secrets_from_the_environment_are_not_rendered() {
         with_secrets(cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&out));
     assert_eq!(missing.code, Some(1));
     assert!(
-        missing.err.contains("CACHEWRIGHT_TEST_NOT_SET") && !missing.all().contains(CANARY) && !out.exists()
+        missing.err.contains("CACHEWRIGHT_TEST_NOT_SET")
+            && !missing.combined_output().contains(CANARY)
+            && !out.exists()
     );
 }
 
@@ -483,7 +491,7 @@ fn why_explains_sentinel_settings() {
 
 #[test]
 fn a_long_list_of_files_says_how_many_more_there_are() {
-    let (_dir, path) = spec_dir(&VALID.replace("[\"a\"]", &format!("[{}]", ["\"a\""; 30].join(", "))));
+    let (_dir, path) = spec_dir(&VALID_SPEC.replace("[\"a\"]", &format!("[{}]", ["\"a\""; 30].join(", "))));
     let run = capture(cachewright().arg("render").arg(&path).arg("motd"));
     assert_eq!(run.code, Some(2));
     let last = run.err.lines().last().unwrap().trim().to_owned();
@@ -493,13 +501,13 @@ fn a_long_list_of_files_says_how_many_more_there_are() {
     assert_eq!(extra + 20, tree(out.path()).len(), "{}", run.err);
 }
 
-const REPLICATED: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
+const REPLICATED_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
                           [redis.u]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
                           replication = { password = { env = \"P\" } }\n";
 
 #[test]
 fn why_does_not_report_an_invalid_value_as_the_default() {
-    let (_dir, path) = spec_dir(&format!("{REPLICATED}config = {{ maxmemory-policy = \"lru\" }}\n"));
+    let (_dir, path) = spec_dir(&format!("{REPLICATED_SPEC}config = {{ maxmemory-policy = \"lru\" }}\n"));
     let why = |node: &str, name: &str| capture(cachewright().arg("why").arg(&path).args([node, name]));
     let wrong = why("u/a", "maxmemory-policy");
     assert_eq!(wrong.code, Some(1));
@@ -508,7 +516,7 @@ fn why_does_not_report_an_invalid_value_as_the_default() {
     let sentinels = "[sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
                      config = { loglevel = \"loud\", resolve-hostnames = \"perhaps\" }\n\
                      [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = { threads = true }\n";
-    let (_dir, other) = spec_dir(&format!("{REPLICATED}{sentinels}"));
+    let (_dir, other) = spec_dir(&format!("{REPLICATED_SPEC}{sentinels}"));
     for (node, name) in [("m/a", "threads"), ("a-26379", "loglevel"), ("a-26379", "resolve-hostnames")] {
         let wrong = capture(cachewright().arg("why").arg(&other).args([node, name]));
         assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
@@ -523,7 +531,7 @@ fn why_does_not_report_an_invalid_value_as_the_default() {
 
 #[test]
 fn why_suggests_nodes_of_the_deployment_that_was_named() {
-    let two = VALID.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
+    let two = VALID_SPEC.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
     let other = "[redis.cart]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
     let (_dir, path) = spec_dir(&format!("{two}{other}"));
     let run = capture(cachewright().arg("why").arg(&path).arg("carts/a"));
@@ -540,7 +548,7 @@ fn common_mistakes_get_help() {
         assert_eq!(run.code, Some(1), "{}", run.out);
         run.out
     };
-    let config = |line: &str| check_output(&format!("{VALID}config = {{ {line} }}\n"));
+    let config = |line: &str| check_output(&format!("{VALID_SPEC}config = {{ {line} }}\n"));
     for (line, help) in [
         ("maxmemory = \"4 GB\"", "did you mean `4gb`?"),
         ("maxmemory = \"4GiB\"", "did you mean `4gb`?"),
@@ -553,15 +561,15 @@ fn common_mistakes_get_help() {
         assert!(out.contains(help), "no {help}: {out}");
         assert!(!out.contains("literal string"), "{out}");
     }
-    let valkey = check_output(&VALID.replace("7.2", "8.1"));
+    let valkey = check_output(&VALID_SPEC.replace("7.2", "8.1"));
     assert!(valkey.contains("`[valkey.NAME]`") && valkey.contains("`engine = \"valkey\"`"), "{valkey}");
-    assert!(!check_output(&VALID.replace("7.2", "5.0")).contains("valkey"));
+    assert!(!check_output(&VALID_SPEC.replace("7.2", "5.0")).contains("valkey"));
     let memcached = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\n[memcached.m]\nversion = \"1.6.38\"\n\
                      hosts = [\"a\"]\nconfig = { memory-limit = \"1gb\" }\n";
     assert!(check_output(memcached).contains("write `1024` (megabytes)"));
     let sentinels = format!(
         "{}[sentinels.z]\nversion = \"7.2\"\nhosts = [\"a\"]\n",
-        REPLICATED.replace("replicated", "sentinel")
+        REPLICATED_SPEC.replace("replicated", "sentinel")
     ) + "[redis.u.sentinel]\nset = \"z\"\nquorum = 1\ndown-after-milliseconds = \"5s\"\n";
     let out = check_output(&sentinels);
     assert!(out.contains("write `5000`"), "{out}");
@@ -571,7 +579,7 @@ fn common_mistakes_get_help() {
 fn secret_files_need_an_absolute_path() {
     let check_with_secret_file = |file: &str| {
         let (_dir, path) =
-            spec_dir(&format!("{VALID}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
+            spec_dir(&format!("{VALID_SPEC}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
         capture(cachewright().arg("check").arg(&path))
     };
     for file in ["pw.txt", "~/pw.txt", "../pw"] {
@@ -585,7 +593,7 @@ fn secret_files_need_an_absolute_path() {
 }
 
 /// Parses the file that `place --write` wrote. Returns the owner of each hash slot, and the list of nodes.
-fn pinned(pins: &Path) -> (Vec<String>, Vec<String>) {
+fn read_pins(pins: &Path) -> (Vec<String>, Vec<String>) {
     let mut owners = vec![String::new(); 16_384];
     let mut nodes = Vec::new();
     for line in std::fs::read_to_string(pins).unwrap().lines().filter(|line| line.contains(" = { ")) {
@@ -613,11 +621,11 @@ fn place_moves_as_few_slots_as_possible() {
         let run = capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins));
         assert_eq!(run.code, Some(0), "{}", run.err);
         assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(0));
-        pinned(&pins)
+        read_pins(&pins)
     };
     std::fs::write(&path, spec.replace("HOSTS", "\"a\", \"b\", \"c\"").replace("SHARDS", "3")).unwrap();
     assert_eq!(capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins)).code, Some(0));
-    let three = pinned(&pins);
+    let three = read_pins(&pins);
     let four = place("\"a\", \"b\", \"c\", \"d\"", "4");
     let again = place("\"a\", \"b\", \"c\"", "3");
     let moved = |from: &[String], to: &[String]| from.iter().zip(to).filter(|(from, to)| from != to).count();
@@ -632,12 +640,12 @@ fn place_moves_as_few_slots_as_possible() {
 
 #[test]
 fn render_reports_version_changes() {
-    let (temp, path) = spec_dir(VALID);
+    let (temp, path) = spec_dir(VALID_SPEC);
     let out = temp.path().join("out");
     let render =
         |extra: &[&str]| capture(cachewright().arg("render").arg(&path).arg("-o").arg(&out).args(extra));
     assert!(!render(&[]).err.contains("becomes"));
-    std::fs::write(&path, VALID.replace("7.2", "7.4")).unwrap();
+    std::fs::write(&path, VALID_SPEC.replace("7.2", "7.4")).unwrap();
     assert!(render(&["--check"]).out.contains("redis 7.2 becomes redis 7.4"));
     assert!(render(&[]).err.contains("redis 7.2 becomes redis 7.4"));
     assert!(!render(&[]).err.contains("becomes"));

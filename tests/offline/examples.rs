@@ -31,9 +31,9 @@ fn every_example_has_no_finding() {
         "templates/init/memcached.toml",
     ] {
         let mut compiled = compiled(path);
-        compiled.try_templates();
+        compiled.check_custom_templates();
         let text = report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default());
         assert!(compiled.diagnostics.is_empty(), "{path}:\n{text}");
-        assert!(compiled.checked().is_some());
+        assert!(compiled.checked_model().is_some());
     }
 }

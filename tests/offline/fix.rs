@@ -24,7 +24,7 @@ fn with_fixes(text: &str) -> String {
         .replace("unused-host={level=\"allow\",reason=\"[]\"}#x\r\n", "")
 }
 
-fn fix(dir: &Path, args: &[&str]) -> Output {
+fn run_check_fix(dir: &Path, args: &[&str]) -> Output {
     let mut command = cachewright();
     command.current_dir(dir).args(["check", "--fix"]).args(args).output().unwrap()
 }
@@ -41,7 +41,7 @@ fn read(dir: &TempDir, name: &str) -> String {
 fn safe_fixes_are_applied_and_formatting_is_preserved() {
     let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
     std::fs::set_permissions(dir.path().join("x.toml"), PermissionsExt::from_mode(0o640)).unwrap();
-    let run = fix(dir.path(), &["x.toml"]);
+    let run = run_check_fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
     assert_eq!(read(&dir, "x.toml"), with_fixes(UNFORMATTED));
     let printed = text(&run.stderr);
@@ -58,7 +58,7 @@ fn safe_fixes_are_applied_and_formatting_is_preserved() {
     assert_eq!(text(&run.stdout), "x.toml: 1 deployment, 1 node: no findings\n");
     let mode = std::fs::metadata(dir.path().join("x.toml")).unwrap().permissions().mode();
     assert_eq!(mode & 0o7777, 0o640);
-    let again = fix(dir.path(), &["x.toml"]);
+    let again = run_check_fix(dir.path(), &["x.toml"]);
     assert_eq!((text(&again.stderr), again.status.code()), (String::new(), Some(0)));
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "no other files are left");
 }
@@ -67,18 +67,18 @@ fn safe_fixes_are_applied_and_formatting_is_preserved() {
 fn the_exit_code_depends_on_the_remaining_findings() {
     let wrong = format!("{UNFORMATTED}[nonsense]\r\n");
     let dir = temp_dir_with(&[("x.toml", &wrong)]);
-    let run = fix(dir.path(), &["x.toml"]);
+    let run = run_check_fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(text(&run.stdout).contains("error[unknown-key]"), "{run:?}");
     assert!(read(&dir, "x.toml").contains("  replica-priority   = 90 # low\r\n"));
-    assert_eq!(fix(dir.path(), &["nowhere.toml"]).status.code(), Some(2));
+    assert_eq!(run_check_fix(dir.path(), &["nowhere.toml"]).status.code(), Some(2));
 }
 
 #[test]
 fn json_has_fixed_and_remaining_findings() {
     let wrong = UNFORMATTED.replace("  unset = [\"hz\",]", "  hz = 9999");
     let dir = temp_dir_with(&[("x.toml", &wrong)]);
-    let run = fix(dir.path(), &["--format", "json", "x.toml"]);
+    let run = run_check_fix(dir.path(), &["--format", "json", "x.toml"]);
     let document: Value = serde_json::from_slice(&run.stdout).unwrap();
     let rules = |list: &str| -> Vec<String> {
         let list = document[list].as_array().unwrap().iter();
@@ -106,7 +106,7 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
         ("prod/hosts.json", hosts),
     ]);
     symlink("real.toml", dir.path().join("base/base.toml")).unwrap();
-    let run = fix(dir.path(), &["prod/x.toml"]);
+    let run = run_check_fix(dir.path(), &["prod/x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
     assert_eq!(read(&dir, "base/real.toml"), base.replace("slave", "replica"));
     assert_eq!(read(&dir, "prod/hosts.json"), hosts);
@@ -119,10 +119,10 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
 #[test]
 fn standard_input_and_lists_of_rules_are_rejected() {
     let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
-    let run = fix(dir.path(), &["-"]);
+    let run = run_check_fix(dir.path(), &["-"]);
     assert_eq!(run.status.code(), Some(2));
     assert!(text(&run.stderr).contains("standard input"), "{run:?}");
-    assert_eq!(fix(dir.path(), &["--list-rules"]).status.code(), Some(2));
+    assert_eq!(run_check_fix(dir.path(), &["--list-rules"]).status.code(), Some(2));
 }
 
 /// Returns a command that runs the binary as an unprivileged user (`nobody` if the tests run as root), and that user's
@@ -187,7 +187,7 @@ fn assert_fix_keeps_metadata(dir: &TempDir) {
     set_mode(&file, 0o2604);
     let ownership = || std::fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
     let before = ownership();
-    assert_eq!(fix(dir.path(), &["x.toml"]).status.code(), Some(0));
+    assert_eq!(run_check_fix(dir.path(), &["x.toml"]).status.code(), Some(0));
     assert_eq!((ownership(), read(dir, "x.toml")), (before, with_fixes(UNFORMATTED)));
 }
 
@@ -234,7 +234,7 @@ fn a_long_and_messy_spec_keeps_its_layout() {
     let spec = include_str!("../data/messy.toml").replace('\n', "\r\n");
     let expected = include_str!("../data/messy_fixed.toml").replace('\n', "\r\n");
     let dir = temp_dir_with(&[("x.toml", &spec)]);
-    let run = fix(dir.path(), &["x.toml"]);
+    let run = run_check_fix(dir.path(), &["x.toml"]);
     assert_eq!(read(&dir, "x.toml"), expected, "{run:?}");
     assert_eq!((run.status.code(), text(&run.stdout).contains("no findings")), (Some(0), true), "{run:?}");
 }
@@ -245,7 +245,7 @@ fn secrets_are_neither_touched_nor_shown() {
         .replace("  unset = [\"hz\",]", "  masterauth = \"c4n4ry-b1rd\"\r\n  requirepass = [\"c4n4ry-b1rd\"]")
         .replace("unused-host=", "port-clash=");
     let dir = temp_dir_with(&[("x.toml", &spec)]);
-    let run = fix(dir.path(), &["x.toml"]);
+    let run = run_check_fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(!text(&run.stdout).contains("c4n4ry") && !text(&run.stderr).contains("c4n4ry"), "{run:?}");
     assert!(read(&dir, "x.toml").contains("  masterauth = \"c4n4ry-b1rd\"\r\n"));

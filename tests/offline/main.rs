@@ -7,7 +7,6 @@
 #[path = "../support/mod.rs"]
 mod support;
 
-mod canary;
 mod catalog_cli;
 mod check_formats;
 mod cli;
@@ -24,6 +23,7 @@ mod output;
 mod rendered_examples;
 mod report;
 mod schema;
+mod secret_leaks;
 mod templates;
 mod templates_docs;
 mod upgrade_cli;

@@ -13,7 +13,7 @@ fn every_rule_message() {
     for group in RuleGroup::iter().filter(|group| Rule::offline().any(|rule| rule.group == *group)) {
         writeln!(page, "\n================ {} ================\n", group.name()).unwrap();
         for rule in Rule::offline().filter(|rule| rule.group == group) {
-            let text = example_output(&rule.failing());
+            let text = example_output(&rule.failing_example());
             assert!(text.contains(&format!("[{}]", rule.name)), "{}", rule.name);
             writeln!(page, "{text}").unwrap();
             shown += 1;

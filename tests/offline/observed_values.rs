@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cachewright::servers::catalog::{Build, Directive, Engine, Modules, Target, VersionRange, directive};
 use cachewright::servers::text::conf::ConfDoc;
 use cachewright::servers::value::{
-    FailureStage, FileSettings, StartupError, Value, file_rules, fold_lines, runtime_value,
+    FailureStage, FileSettings, StartupError, Value, combine_lines, file_rules, runtime_value,
 };
 
 const OBSERVED: &str = include_str!("../data/observed-values.tsv");
@@ -35,7 +35,7 @@ const HOST_DEPENDENT: [(&str, &str); 7] = [
 
 struct Case {
     conf: String,
-    get: Vec<String>,
+    queried_settings: Vec<String>,
     server: &'static str,
     expected: Option<Vec<String>>,
 }
@@ -70,7 +70,7 @@ fn cases() -> Vec<Case> {
                 1 => vec![printed.to_owned()],
                 _ => printed.split(" / ").map(str::to_owned).collect(),
             });
-            cases.push(Case { conf: unescape(conf), get, server, expected });
+            cases.push(Case { conf: unescape(conf), queried_settings: get, server, expected });
         }
     }
     cases
@@ -94,7 +94,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
     }
     let mut lines: BTreeMap<&'static str, Lines> = BTreeMap::new();
     for (_, line) in document.directives() {
-        let name = line.key();
+        let name = line.lowercase_name();
         let known = directive(target.engine, &name)
             .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.has_name(&name)))
             .ok_or_else(|| format!("unknown: {name}"))?;
@@ -103,7 +103,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
     }
     let mut settings = FileSettings::default();
     for (name, (directive, lines)) in lines {
-        let folded = fold_lines(directive, &lines, target);
+        let folded = combine_lines(directive, &lines, target);
         if let Some((_, reason)) = folded.validations.iter().find_map(|validation| validation.rejection()) {
             return Err(format!("{name}: {reason:?}"));
         }
@@ -117,14 +117,14 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
 }
 
 /// What CONFIG GET prints for a name after a start with the values.
-fn printed(name: &str, values: &BTreeMap<&'static str, Value>, target: &Target) -> String {
+fn predicted_config_get(name: &str, values: &BTreeMap<&'static str, Value>, target: &Target) -> String {
     let version = target.versions.first;
     let Some(directive) = directive(target.engine, name).filter(|d| d.at(version).unwrap().has_name(name))
     else {
         return "(no such)".to_owned();
     };
     match values.get(directive.name) {
-        Some(value) => String::from_utf8(value.printed(directive, version)).unwrap(),
+        Some(value) => String::from_utf8(value.to_config_get(directive, version)).unwrap(),
         None => directive.at(version).unwrap().default.unwrap_or_default().to_owned(),
     }
 }
@@ -135,8 +135,12 @@ fn expected_output_matches_that_of_servers() {
     let (mut tried, mut disagreements) = (0, Vec::new());
     for case in cases.iter().filter(|case| HOST_DEPENDENT.iter().all(|(conf, _)| case.conf != *conf)) {
         let target = target(case.server);
-        let ours = load(&case.conf, &target)
-            .map(|values| case.get.iter().map(|name| printed(name, &values, &target)).collect::<Vec<_>>());
+        let ours = load(&case.conf, &target).map(|values| {
+            case.queried_settings
+                .iter()
+                .map(|name| predicted_config_get(name, &values, &target))
+                .collect::<Vec<_>>()
+        });
         tried += 1;
         if ours.as_ref().ok() != case.expected.as_ref() {
             disagreements
@@ -167,8 +171,8 @@ fn some_versions_report_one_database_in_cluster_mode() {
 fn a_startup_crash_is_not_a_parse_error() {
     let target = target("redis-6.0.20");
     let hz = directive(Engine::Redis, "hz").unwrap();
-    let folded = fold_lines(hz, &[vec!["0"]], &target);
-    assert_eq!(folded.validations[0].rejection().unwrap().1.stage(), FailureStage::Start);
+    let folded = combine_lines(hz, &[vec!["0"]], &target);
+    assert_eq!(folded.validations[0].rejection().unwrap().1.stage(), FailureStage::Startup);
     assert!(!folded.validations[0].fails_to_parse());
 }
 

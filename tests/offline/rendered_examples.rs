@@ -9,7 +9,7 @@ use cachewright::render::{Artifact, sha256_hex};
 
 /// The complete files in the snapshots of `examples/shop/production.toml`: directories of nodes, and scripts for whole
 /// deployments.
-const SHOWN: [&str; 7] = [
+const SNAPSHOT_PATH_PREFIXES: [&str; 7] = [
     "catalog/bootstrap.sh",
     "catalog/cache-a1-7000/",
     "fragments/cache-a1/",
@@ -28,7 +28,7 @@ fn render(example: &str) -> Vec<Artifact> {
 #[test]
 fn one_node_of_each_kind() {
     let artifacts = render("shop/production.toml");
-    for shown in SHOWN {
+    for shown in SNAPSHOT_PATH_PREFIXES {
         let mut files = artifacts.iter().filter(|artifact| artifact.path.starts_with(shown)).peekable();
         assert!(files.peek().is_some(), "{shown} is not rendered");
         for artifact in files {

@@ -27,12 +27,12 @@ const BASE: &str = "[hosts]\ncache-a1 = { address = \"10.0.1.11\" }\n";
 struct Case {
     sources: Sources,
     diagnostics: Diagnostics,
-    redact: Vec<Span>,
+    secret_spans: Vec<Span>,
 }
 
 impl Case {
     fn new() -> Self {
-        Case { sources: Sources::default(), diagnostics: Diagnostics::default(), redact: Vec::new() }
+        Case { sources: Sources::default(), diagnostics: Diagnostics::default(), secret_spans: Vec::new() }
     }
 
     fn shop() -> (Self, SourceId) {
@@ -48,10 +48,10 @@ impl Case {
     }
 
     fn options(&self) -> PrintOptions<'_> {
-        PrintOptions { color: false, redact: &self.redact }
+        PrintOptions { color: false, redact: &self.secret_spans }
     }
 
-    fn human(&self) -> String {
+    fn render_human(&self) -> String {
         human::render(&self.diagnostics, &self.sources, &self.options())
     }
 
@@ -70,7 +70,7 @@ impl Case {
                 out.push_str("⏎ missing\n");
             }
         }
-        out + &format!("════ message\n{}", self.human())
+        out + &format!("════ message\n{}", self.render_human())
     }
 }
 
@@ -263,11 +263,12 @@ fn secrets_are_not_shown() {
     let mut case = Case::new();
     let text = "[users.app]\npassword = \"hunter2-geheim\" # rules\nkey = '''\nfirst-part\nsecond-part''' # end\nrules = \"~*\"\n";
     let id = case.sources.add("shop.toml", text);
-    case.redact =
+    case.secret_spans =
         vec![case.span_of(id, "\"hunter2-geheim\""), case.span_of(id, "'''\nfirst-part\nsecond-part'''")];
-    let (single_line_secret, multiline_secret) = (case.redact[0], case.redact[1]);
+    let (single_line_secret, multiline_secret) = (case.secret_spans[0], case.secret_spans[1]);
     case.diagnostics.push(
-        Diagnostic::new(builtin::LITERAL_SECRET, single_line_secret, "a password stands in the spec").label("this one"),
+        Diagnostic::new(builtin::LITERAL_SECRET, single_line_secret, "a password stands in the spec")
+            .label("this one"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
@@ -290,19 +291,21 @@ fn secrets_are_not_shown() {
         Sources::span(id, single_line_secret.range().start + 3..single_line_secret.range().end - 3),
         "within it",
     ));
-    case.diagnostics
-        .push(Diagnostic::new(builtin::LITERAL_SECRET, multiline_secret, "on several lines").label("all of it"));
+    case.diagnostics.push(
+        Diagnostic::new(builtin::LITERAL_SECRET, multiline_secret, "on several lines").label("all of it"),
+    );
     case.diagnostics.push(
         Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "# end"), "behind the last line")
             .fix(multiline_secret, "x"),
     );
     case.diagnostics.push(
-        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "rules = "), "the line below").fix(single_line_secret, "y"),
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "rules = "), "the line below")
+            .fix(single_line_secret, "y"),
     );
 
     let json = report::json::render(&case.diagnostics, &case.sources, &case.options());
     for part in ["hunter2", "geheim", "first", "second"] {
-        assert!(!case.human().contains(part), "{part}:\n{}", case.human());
+        assert!(!case.render_human().contains(part), "{part}:\n{}", case.render_human());
         // The label, help and note above contain nothing but the secrets themselves.
         assert!(!json.contains(part), "{part}:\n{json}");
     }
@@ -317,14 +320,14 @@ fn secrets_on_long_lines_are_not_shown() {
         let tail = "y".repeat(300);
         let text = format!("\"{padding}\" \"{}\" here {tail}", "s3cr3t".repeat(60));
         let id = case.sources.add("hosts.json", text);
-        case.redact = vec![case.span_of(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
+        case.secret_spans = vec![case.span_of(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
         case.diagnostics.push(Diagnostic::new(
             builtin::UNKNOWN_KEY,
             case.span_of(id, "here"),
             "behind a long secret",
         ));
         case.diagnostics.push(Diagnostic::new(builtin::UNKNOWN_KEY, Sources::span(id, 0..1), "before it"));
-        let text = case.human();
+        let text = case.render_human();
         assert!(!text.contains("s3") && !text.contains("3t"), "{before}:\n{text}");
         assert!(text.contains("•••\" here y"), "{before}:\n{text}");
     }
@@ -347,9 +350,12 @@ fn colors() {
 #[test]
 fn no_findings_print_nothing() {
     let (case, _) = Case::shop();
-    assert_eq!(case.human(), "");
-    assert_eq!(human::clean_line("shop.toml", 4, 12), "shop.toml: 4 deployments, 12 nodes: no findings\n");
-    assert_eq!(human::clean_line("shop.toml", 1, 1), "shop.toml: 1 deployment, 1 node: no findings\n");
+    assert_eq!(case.render_human(), "");
+    assert_eq!(
+        human::no_findings_line("shop.toml", 4, 12),
+        "shop.toml: 4 deployments, 12 nodes: no findings\n"
+    );
+    assert_eq!(human::no_findings_line("shop.toml", 1, 1), "shop.toml: 1 deployment, 1 node: no findings\n");
 }
 
 #[test]

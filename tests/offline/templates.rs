@@ -60,7 +60,7 @@ fn run(dir: &Path, args: &[&str]) -> Run {
 }
 
 /// Templates and the output of `check`, for a snapshot.
-fn page(spec: &str, files: &[(&str, &str)]) -> String {
+fn check_transcript(spec: &str, files: &[(&str, &str)]) -> String {
     let dir = spec_dir(spec, files);
     let run = run(dir.path(), &["check", "shop.toml"]);
     let mut page = String::new();
@@ -99,7 +99,7 @@ fn built_in_template_names_are_rejected() {
     for name in ["redis.conf.j2", "sentinel.conf.j2", "memcached.conf.j2", "server.service.j2"] {
         let own = format!("templates/{name}");
         let files = [(own.as_str(), "{{ directives }}\n"), ("templates/a.j2", "x\n")];
-        let page = page(&with_artifact("node", "a"), &files);
+        let page = check_transcript(&with_artifact("node", "a"), &files);
         let title =
             format!("error[invalid-template]: `{name}` does not replace our own template of that name");
         assert!(page.contains(&title), "{page}");
@@ -128,7 +128,7 @@ fn mistakes_in_templates_are_all_reported_with_their_lines() {
         "{FLEET}\n[artifacts.one]\ntemplate = \"one.j2\"\nper = \"node\"\npath = \"one\"\n\
          [artifacts.two]\ntemplate = \"two.j2\"\nper = \"architecture\"\npath = \"two\"\n"
     );
-    insta::assert_snapshot!(page(
+    insta::assert_snapshot!(check_transcript(
         &spec,
         &[
             ("templates/redis.conf.j2", "# {{ node }}\n{{ directives }}"),
@@ -154,7 +154,7 @@ fn runtime_errors_in_templates() {
          [artifacts.six]\ntemplate = \"six.j2\"\nper = \"node\"\npath = \"six\"\n\
          [artifacts.seven]\ntemplate = \"seven.j2\"\nper = \"node\"\npath = \"seven\"\n"
     );
-    insta::assert_snapshot!(page(
+    insta::assert_snapshot!(check_transcript(
         &spec,
         &[
             ("templates/one.j2", "{{ node.host.adress }}\n"),
@@ -179,7 +179,8 @@ fn runtime_errors_in_templates() {
 fn artifacts_are_where_they_are_declared() {
     let node_template =
         "{{ node.name }} {{ node.kind }} {{ node.role or '-' }} {{ node.host.address }}:{{ node.port }}\n";
-    let dir_with_artifact = |per, path| spec_dir(&with_artifact(per, path), &[("templates/a.j2", node_template)]);
+    let dir_with_artifact =
+        |per, path| spec_dir(&with_artifact(per, path), &[("templates/a.j2", node_template)]);
     let nodes = dir_with_artifact("node", "etc/a.txt");
     assert_eq!(
         rendered(nodes.path(), "sessions/cache-b/etc/a.txt"),
@@ -237,7 +238,7 @@ fn invalid_artifact_declarations() {
          [artifacts.c]\ntemplate = \"a.j3\"\nper = \"architecture\"\npath = \"c\"\nengines = [\"redis\"]\n\
          [artifacts.d]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"d\"\ndeployments = [\"main\", \"cart\"]\nmode = 644\n"
     );
-    insta::assert_snapshot!(page(&spec, &[("templates/a.j2", "x\n")]));
+    insta::assert_snapshot!(check_transcript(&spec, &[("templates/a.j2", "x\n")]));
 }
 
 #[test]
@@ -249,7 +250,7 @@ fn conflicting_artifact_paths() {
          [artifacts.d]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"same\"\n\
          [artifacts.e]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"same\"\n"
     );
-    insta::assert_snapshot!(page(&spec, &[("templates/a.j2", "x\n")]));
+    insta::assert_snapshot!(check_transcript(&spec, &[("templates/a.j2", "x\n")]));
 }
 
 /// With `--layout host`, only per-node artifacts move into the host directories.
@@ -351,7 +352,7 @@ fn rendering_one_artifact_matches_a_full_render() {
     );
     let compiled =
         cachewright::pipeline::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
-    let model = compiled.checked().unwrap();
+    let model = compiled.checked_model().unwrap();
     let all = render_all(&model, &RenderOptions::default()).unwrap();
     let own: Vec<_> = all.iter().filter(|artifact| *artifact.bytes == *b"shop\n").collect();
     assert_eq!(own.len(), 5 + 2);

@@ -31,7 +31,7 @@ const PASSWORD: &str = "it's a \"secret\" $HOME";
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
-fn set(settings: &mut Settings, engine: Engine, name: &str, value: SettingValue) {
+fn insert_setting(settings: &mut Settings, engine: Engine, name: &str, value: SettingValue) {
     settings.set(Setting {
         name: name.to_owned(),
         directive: catalog::directive(engine, name),
@@ -66,7 +66,7 @@ impl<'s> FleetBuilder<'s> {
         let mut diagnostics = Diagnostics::default();
         let layers = spec::load(
             Path::new("test.toml"),
-            &SpecFiles::default().with(Path::new("test.toml"), text),
+            &SpecFiles::default().with_file(Path::new("test.toml"), text),
             &mut diagnostics,
         );
         let spec = spec::decode(&layers, &mut diagnostics).expect("a spec");
@@ -76,13 +76,13 @@ impl<'s> FleetBuilder<'s> {
         for (node, launch) in fleet.nodes.iter_mut().zip(&launches) {
             node.port = launch.port_number();
             let dir = launch.dir().display().to_string();
-            set(
+            insert_setting(
                 &mut node.overrides,
                 engine,
                 "port",
                 SettingValue::Value(Value::Integer(launch.port_number().into())),
             );
-            set(&mut node.overrides, engine, "dir", SettingValue::Value(Value::Text(dir.into())));
+            insert_setting(&mut node.overrides, engine, "dir", SettingValue::Value(Value::Text(dir.into())));
         }
         let mut builder = FleetBuilder { server, engine, password, launches, model };
         if password.is_some() {
@@ -95,9 +95,9 @@ impl<'s> FleetBuilder<'s> {
 
     fn set_shared(&mut self, name: &str, value: SettingValue) {
         let fleet = &mut self.model.deployments[0];
-        let mut shared = Settings::clone(&fleet.shared);
-        set(&mut shared, self.engine, name, value);
-        fleet.shared = Arc::new(shared);
+        let mut shared = Settings::clone(&fleet.shared_settings);
+        insert_setting(&mut shared, self.engine, name, value);
+        fleet.shared_settings = Arc::new(shared);
     }
 
     /// Renders everything and starts every node with its own file.
@@ -108,7 +108,7 @@ impl<'s> FleetBuilder<'s> {
         let artifacts = render_all(
             &checked,
             &RenderOptions {
-                secrets: Some(&Passwords { all: password.map(str::to_owned) }),
+                secrets: Some(&Passwords { fixed_value: password.map(str::to_owned) }),
                 ..RenderOptions::default()
             },
         )
@@ -155,7 +155,7 @@ impl Fleet {
     }
 
     /// Runs the script with a shell, with the fleet's own or another password.
-    fn run_as(&self, shell: &str, password: Option<&str>, arguments: &[&str]) -> Output {
+    fn run_bootstrap_with(&self, shell: &str, password: Option<&str>, arguments: &[&str]) -> Output {
         let mut command = Command::new(shell);
         command.arg(self.script()).args(arguments).env_remove("REDISCLI_AUTH");
         command.env("CACHE_CLI", self.server.client.as_ref().expect("a client"));
@@ -165,8 +165,8 @@ impl Fleet {
         command.output().expect("a shell")
     }
 
-    fn run(&self) -> Output {
-        self.run_as("sh", self.password, &["--wait", "40"])
+    fn run_bootstrap(&self) -> Output {
+        self.run_bootstrap_with("sh", self.password, &["--wait", "40"])
     }
 
     #[track_caller]
@@ -181,7 +181,7 @@ impl Fleet {
     /// The slots, primary and epoch of each node, as reported by itself.
     fn myself_lines(&self) -> Vec<String> {
         let line = |node: &RunningServer| {
-            let view = node.text(&["CLUSTER", "NODES"]);
+            let view = node.command_text(&["CLUSTER", "NODES"]);
             let own = view.lines().find(|line| line.contains("myself")).expect("a line about itself");
             let mut fields: Vec<&str> = own.split(' ').collect();
             // Leave out the times of the last ping and pong, and the address, which a node learns from the others.
@@ -239,7 +239,7 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         let runs: Vec<Output> = (0..30).map(|_| run()).take_while(killed).collect();
         // Five nodes are added, three get slots, and three become replicas.
         assert!((11..30).contains(&runs.len()), "{server}: {runs:?}");
-        fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+        fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
         let formed = fleet.myself_lines();
         let slots: Vec<&str> = formed.iter().map(|line| line.splitn(6, ' ').nth(5).unwrap_or("")).collect();
         assert_eq!(slots, ["0-5460 5470", "5461-5469 5471-10922", "10923-16383", "", "", ""], "{server}");
@@ -251,7 +251,7 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         fleet.nodes[3].command(&["CLUSTER", "FAILOVER", "FORCE"]);
         crate::support::wait::until("the replica is primary", || fleet.myself_lines()[3].contains("master"));
         crate::support::wait::until("the primary is a replica", || fleet.myself_lines()[0].contains("slave"));
-        fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+        fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
         assert_orphaned_slots_need_an_operator(&fleet);
         eprintln!("{server}: formed after {} killed runs", runs.len());
     });
@@ -262,20 +262,20 @@ fn assert_orphaned_slots_need_an_operator(fleet: &Fleet) {
     fleet.nodes[1].command(&["SET", "c", "value"]);
     // `CLUSTER DELSLOTS` is not propagated to the other nodes. The key `c` hashes to slot 7365.
     fleet.nodes[1].command(&["CLUSTER", "DELSLOTS", "7365", "7366"]);
-    fleet.assert_exit(&fleet.run(), 0, "returning slots to nodes that gave them up");
-    assert_eq!(fleet.nodes[1].text(&["GET", "c"]), "value", "{}", fleet.server);
+    fleet.assert_exit(&fleet.run_bootstrap(), 0, "returning slots to nodes that gave them up");
+    assert_eq!(fleet.nodes[1].command_text(&["GET", "c"]), "value", "{}", fleet.server);
     // Start with the slots' owner, which would otherwise keep gossiping them to the others.
     for node in fleet.nodes[2..].iter().chain(&fleet.nodes[..2]) {
         node.command(&["CLUSTER", "DELSLOTS", "16000", "16001"]);
     }
-    let output = fleet.run();
+    let output = fleet.run_bootstrap();
     fleet.assert_exit(&output, 1, "some slots have no node");
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     let command = stderr.lines().find(|line| line.contains("CLUSTER ADDSLOTS")).expect("a command");
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).env("REDISCLI_AUTH", fleet.password.unwrap_or_default());
     assert_eq!(shell.output().expect("a shell").stdout, b"OK\n", "{command}");
-    fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+    fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
 }
 
 #[test]
@@ -286,15 +286,15 @@ fn servers_of_another_cluster_are_not_touched() {
         let other = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
         fleet.nodes[5].command(&["CLUSTER", "MEET", "127.0.0.1", &other.port().to_string()]);
         crate::support::wait::until("two nodes know each other", || {
-            other.text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:2")
+            other.command_text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:2")
         });
-        fleet.assert_exit(&fleet.run(), 1, "which is not in the spec");
+        fleet.assert_exit(&fleet.run_bootstrap(), 1, "which is not in the spec");
         for node in &fleet.nodes[..2] {
             node.command(&["CLUSTER", "ADDSLOTS", "7"]);
         }
-        fleet.assert_exit(&fleet.run(), 1, "both have slot 7");
+        fleet.assert_exit(&fleet.run_bootstrap(), 1, "both have slot 7");
         for node in &fleet.nodes[..5] {
-            assert!(node.text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:1"), "{server}");
+            assert!(node.command_text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:1"), "{server}");
         }
     });
 }
@@ -306,10 +306,16 @@ fn nothing_changes_without_permission() {
         let fleet = cluster(server, Some(PLAIN_PASSWORD));
         let before = fleet.myself_lines();
         let no_password_message = "it needs a password: set REDISCLI_AUTH to that of the user 'default'";
-        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait", "5"]), 3, no_password_message);
-        let wrong_password_message = "REDISCLI_AUTH is not the password of the user 'default', or that user is off";
-        fleet.assert_exit(&fleet.run_as("sh", Some("wrong"), &["--wait", "5"]), 3, wrong_password_message);
-        let unknown = fleet.run_as("sh", Some(PLAIN_PASSWORD), &["--user", "missing", "--wait", "5"]);
+        fleet.assert_exit(&fleet.run_bootstrap_with("sh", None, &["--wait", "5"]), 3, no_password_message);
+        let wrong_password_message =
+            "REDISCLI_AUTH is not the password of the user 'default', or that user is off";
+        fleet.assert_exit(
+            &fleet.run_bootstrap_with("sh", Some("wrong"), &["--wait", "5"]),
+            3,
+            wrong_password_message,
+        );
+        let unknown =
+            fleet.run_bootstrap_with("sh", Some(PLAIN_PASSWORD), &["--user", "missing", "--wait", "5"]);
         fleet.assert_exit(
             &unknown,
             3,
@@ -317,9 +323,9 @@ fn nothing_changes_without_permission() {
         );
         let user = ["ACL", "SETUSER", "reader", "on", ">reads", "~*", "+get"];
         fleet.nodes.iter().for_each(|node| drop(node.command(&user)));
-        let reader = fleet.run_as("sh", Some("reads"), &["--user", "reader", "--wait", "5"]);
+        let reader = fleet.run_bootstrap_with("sh", Some("reads"), &["--user", "reader", "--wait", "5"]);
         fleet.assert_exit(&reader, 3, "the user 'reader' lacks rights for this script (NOPERM");
-        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait"]), 2, "needs a value");
+        fleet.assert_exit(&fleet.run_bootstrap_with("sh", None, &["--wait"]), 2, "needs a value");
         assert_eq!(fleet.myself_lines(), before, "{server}");
     });
 }
@@ -341,31 +347,31 @@ fn replication_is_set_up_and_failovers_are_kept() {
         };
         for password in [None, Some(if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD })] {
             let mut fleet = replicated(server, password);
-            fleet.assert_exit(&fleet.run(), 0, "follow one primary");
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "follow one primary");
             fleet.nodes[0].command(&["SET", "key", "value"]);
-            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
             // The role survives a restart.
             fleet.nodes[2].restart();
-            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
             // A server that lost its primary becomes its replica again.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
             fleet.nodes[1].command(&["FLUSHALL"]);
-            fleet.assert_exit(&fleet.run(), 0, "follow one primary");
-            assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("slave"));
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "follow one primary");
+            assert_eq!(fleet.nodes[1].info_field("role").as_deref(), Some("slave"));
             // A manual failover is kept, but the script stops at an unfinished one.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
-            fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
+            fleet.assert_exit(&fleet.run_bootstrap(), 1, "would lose their keys");
             let primary_port = fleet.nodes[1].port().to_string();
             for replica in [0, 2] {
                 fleet.nodes[replica].command(&["REPLICAOF", "127.0.0.1", &primary_port]);
             }
-            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
-            assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
+            assert_eq!(fleet.nodes[1].info_field("role").as_deref(), Some("master"));
             // It also stops at a replica of an unknown server, and says how to continue.
             fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", "1"]);
-            fleet.assert_exit(&fleet.run(), 1, "do not all follow one primary");
+            fleet.assert_exit(&fleet.run_bootstrap(), 1, "do not all follow one primary");
             fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", &primary_port]);
-            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
             eprintln!("{server}, password: {}: in place, and left alone afterwards", password.is_some());
         }
     });
@@ -377,9 +383,9 @@ fn no_server_with_keys_becomes_a_replica() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let fleet = replicated(server, None);
         fleet.nodes[2].command(&["SET", "key", "value"]);
-        fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
-        assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
-        assert_eq!(fleet.nodes[2].info("role").as_deref(), Some("master"));
+        fleet.assert_exit(&fleet.run_bootstrap(), 1, "would lose their keys");
+        assert_eq!(fleet.nodes[1].info_field("role").as_deref(), Some("master"));
+        assert_eq!(fleet.nodes[2].info_field("role").as_deref(), Some("master"));
     });
 }
 
@@ -391,7 +397,7 @@ fn a_server_that_does_not_reply_is_not_assumed_empty() {
     for (sections, fleet) in
         [(["keyspace", "memory"], replicated(server, None)), (["keyspace", "memory"], cluster(server, None))]
     {
-        let roles = || fleet.nodes.iter().map(|node| node.info("role")).collect::<Vec<_>>();
+        let roles = || fleet.nodes.iter().map(|node| node.info_field("role")).collect::<Vec<_>>();
         let before = roles();
         for section in sections {
             let failing_client = fleet.nodes[0].dir().join(format!("mute-{section}"));

@@ -7,8 +7,8 @@ use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use cachewright::learn::{facts_file, learn_from_binary};
 use cachewright::servers::catalog::{
-    Catalog, DirectiveFacts, FactChanges, LearnedFacts, NumericRange, ValueKind, Version, Visibility, acl,
-    directive, directives,
+    Catalog, ConfigGetVisibility, DirectiveFacts, FactChanges, LearnedFacts, NumericRange, ValueKind,
+    Version, acl, directive, directives,
 };
 use redis::Value;
 
@@ -37,7 +37,7 @@ impl RemovedFacts {
         let known = directives(engine).iter().filter_map(|directive| directive.at(version));
         let known = known.filter(|facts| {
             can_be_learned(facts.kind)
-                && facts.shown == Visibility::Listed
+                && facts.shown == ConfigGetVisibility::Listed
                 && facts.needs.is_none()
                 && facts.aliases.is_empty()
         });
@@ -55,7 +55,7 @@ impl RemovedFacts {
 }
 
 /// Describes the numeric bounds or keywords that a `ValueKind` accepts. Omits units, which `learn` cannot detect.
-fn values(kind: ValueKind) -> String {
+fn describe_accepted_values(kind: ValueKind) -> String {
     let bounds = |what, numeric: NumericRange| format!("{what} {}..{}", numeric.min, numeric.max);
     match kind {
         ValueKind::Integer(numeric) => bounds("integer", numeric),
@@ -90,7 +90,7 @@ fn removed_facts_are_learned_again() {
         for name in settings.keys() {
             let [ours, learned] = [Catalog::from(engine), again].map(|catalog| {
                 let facts = directive(catalog, name).unwrap().at(version).unwrap();
-                (values(facts.kind), facts.default, facts.runtime, facts.protected)
+                (describe_accepted_values(facts.kind), facts.default, facts.runtime, facts.protected)
             });
             assert_eq!(learned, ours, "{server} {name}");
         }

@@ -126,7 +126,7 @@ const NOBODY: &str = "nobody";
 /// The container example, rendered for one server version into a temporary directory.
 struct ContainerHost {
     root: TempDir,
-    conf: &'static str,
+    conf_file_name: &'static str,
     port: Port,
 }
 
@@ -150,9 +150,11 @@ impl ContainerHost {
             writeln!(layer, "nodes.{node}.data-dir = \"{}\"", data.display()).unwrap();
         }
         let top = example_dir("container").join("here.toml");
-        let spec_files =
-            SpecFiles { retarget: Some((engine, format!("{major}.{minor}"))), ..SpecFiles::default() };
-        let artifacts = spec_files.with(&top, layer).render(&top);
+        let spec_files = SpecFiles {
+            engine_and_version: Some((engine, format!("{major}.{minor}"))),
+            ..SpecFiles::default()
+        };
+        let artifacts = spec_files.with_file(&top, layer).render(&top);
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
             write(&path, &artifact.bytes, artifact.mode);
@@ -161,10 +163,10 @@ impl ContainerHost {
         std::fs::write(root.path().join("secrets.env"), secrets).unwrap();
         set_mode(&root.path().join("secrets.env"), 0o600);
         let conf = if server.engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" };
-        ContainerHost { root, conf, port }
+        ContainerHost { root, conf_file_name: conf, port }
     }
 
-    fn data(&self, node: &str) -> PathBuf {
+    fn data_dir(&self, node: &str) -> PathBuf {
         self.root.path().join("data").join(node)
     }
 
@@ -181,7 +183,7 @@ impl ContainerHost {
         write(&program, text.as_bytes(), 0o755);
         let server = Server { binary: program, ..server.clone() };
         let socket_addr = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, address), self.port.number());
-        server.launch().only_args([]).at(socket_addr).login(Some("admin"), "the admin").start()
+        server.launch().only_args([]).listening_at(socket_addr).login(Some("admin"), "the admin").start()
     }
 }
 
@@ -201,7 +203,7 @@ fn the_entry_point_starts_every_server() {
         let primary = host.start(server, "sessions-1", 2);
         let replica = host.start(server, "sessions-2", 3);
         for (instance, node) in [(&primary, "sessions-1"), (&replica, "sessions-2")] {
-            let working = host.data(node).join(host.conf);
+            let working = host.data_dir(node).join(host.conf_file_name);
             let owner = std::fs::metadata(&working).unwrap();
             assert_eq!(owner.mode() & 0o077, 0, "{server}: {} is private", working.display());
             let process = std::fs::metadata(format!("/proc/{}", instance.pid())).unwrap();
@@ -211,9 +213,9 @@ fn the_entry_point_starts_every_server() {
             assert!(!String::from_utf8_lossy(&environment).contains("the replica"), "{server}");
         }
         wait::until("the replica follows by name and password", || {
-            replica.info("master_link_status").as_deref() == Some("up")
+            replica.info_field("master_link_status").as_deref() == Some("up")
         });
-        assert_eq!(primary.info("connected_slaves").as_deref(), Some("1"), "{server}");
+        assert_eq!(primary.info_field("connected_slaves").as_deref(), Some("1"), "{server}");
         println!("{server}: started by the entry point");
     }
 }

@@ -1,7 +1,7 @@
 //! The permissions derived for replication and Sentinel are sufficient on real servers: replicas sync, a sentinel does
 //! a failover, and no server logs a rejected command.
 
-use crate::support::fleet::{sentinel_field, wait_for_replica};
+use crate::support::fleet::{sentinel_master_field, wait_for_replica};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
@@ -9,7 +9,7 @@ use cachewright::model::users::{replication_rules, sentinel_rules};
 use cachewright::servers::catalog;
 use cachewright::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
-fn user(name: &str, rules: Vec<AclRule>) -> String {
+fn acl_user_line(name: &str, rules: Vec<AclRule>) -> String {
     let password = AclRule::AddPassword(Sensitive(format!("{name}-pw").into_bytes()));
     let rules: Vec<AclRule> = [AclRule::On, password].into_iter().chain(rules).collect();
     String::from_utf8(write_acl_line(name, &rules).unwrap()).unwrap()
@@ -29,8 +29,8 @@ fn check(server: &Server) {
     let channels = if version >= catalog::Version::new(6, 2, 0) { "&* " } else { "" };
     let acl = format!(
         "user default on nopass ~* {channels}+@all\n{}\n{}\n",
-        user("replica", replication_rules(engine, version)),
-        user("watcher", sentinel_rules(engine, version)),
+        acl_user_line("replica", replication_rules(engine, version)),
+        acl_user_line("watcher", sentinel_rules(engine, version)),
     );
     let start = |primary: Option<&RunningServer>| {
         let launch = server.launch();
@@ -59,7 +59,7 @@ fn check(server: &Server) {
         .line("sentinel auth-pass m watcher-pw")
         .start();
     wait::until("the sentinel sees the replica", || {
-        sentinel_field(&sentinel, "m", "num-slaves") == Some("1".into())
+        sentinel_master_field(&sentinel, "m", "num-slaves") == Some("1".into())
     });
     let fails_over = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m"]).is_ok();
     wait::until("the sentinel begins a failover", fails_over);

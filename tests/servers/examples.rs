@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use crate::support::compare;
 use crate::support::failover::fail_over;
 use crate::support::files::repo_path;
-use crate::support::fleet::sentinel_field;
+use crate::support::fleet::sentinel_master_field;
+use crate::support::local_fleet::{ADMIN, LocalFleet, LocalFleetError, loopback, with_admin_login};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
-use crate::support::site::{ADMIN, Site, SiteError, log_in, loopback};
 use crate::support::spec_files::SpecFiles;
 use cachewright::model::{Deployment, Memcached, Model, SentinelSet, SettingValue, Topology, User};
 use cachewright::servers::catalog;
@@ -60,7 +60,7 @@ struct Stats {
 /// A spec of the repository, adapted to a server and this machine with an additional layer.
 struct LocalExample {
     spec_files: SpecFiles,
-    top: PathBuf,
+    spec_path: PathBuf,
     _ports: Vec<Port>,
 }
 
@@ -68,7 +68,7 @@ struct LocalExample {
 fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> String) -> LocalExample {
     let Version(major, minor, _) = server.version;
     let spec_files = SpecFiles {
-        retarget: Some((server.engine.name(), format!("{major}.{minor}"))),
+        engine_and_version: Some((server.engine.name(), format!("{major}.{minor}"))),
         ..SpecFiles::default()
     };
     let example = repo_path(example);
@@ -123,7 +123,7 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
     }
     layer.push_str(&extra_lines(&model));
     let top = example.with_file_name("moved.toml");
-    LocalExample { spec_files: spec_files.with(&top, layer), top, _ports: ports }
+    LocalExample { spec_files: spec_files.with_file(&top, layer), spec_path: top, _ports: ports }
 }
 
 fn admin_table(deployment: &Deployment) -> String {
@@ -149,8 +149,8 @@ fn every_example_starts_on_every_server() {
         for example in EXAMPLES {
             let local = localize(example, server, |_| String::new());
             for passwords in [Some(Passwords::default()), None] {
-                match Site::render(&local.spec_files, &local.top, passwords) {
-                    Ok(fleet) => start_site(&fleet, server, &mut stats),
+                match LocalFleet::render(&local.spec_files, &local.spec_path, passwords) {
+                    Ok(fleet) => start_and_compare_nodes(&fleet, server, &mut stats),
                     Err(reason) => stats.refused.push(format!("{example}: {reason}")),
                 }
             }
@@ -187,15 +187,16 @@ fn the_newest_versions_start_on_the_nearest_server() {
         );
         let top = repo_path("examples/newest.toml");
         let fleet =
-            Site::render(&SpecFiles::default().with(&top, spec), &top, Some(Passwords::default())).unwrap();
+            LocalFleet::render(&SpecFiles::default().with_file(&top, spec), &top, Some(Passwords::default()))
+                .unwrap();
         let deployment = &fleet.model.deployments[0];
-        log_in(fleet.launch(server, deployment, &deployment.nodes[0]), &fleet, deployment).start();
+        with_admin_login(fleet.launch(server, deployment, &deployment.nodes[0]), &fleet, deployment).start();
         println!("{server} runs what is rendered for {version}");
     }
 }
 
 /// Starts the nodes of a fleet that the server supports, and compares them if there is a login.
-fn start_site(fleet: &Site, server: &Server, stats: &mut Stats) {
+fn start_and_compare_nodes(fleet: &LocalFleet, server: &Server, stats: &mut Stats) {
     if !server.engine.is_redis_like() {
         for deployment in &fleet.model.memcached {
             start_memcached(fleet, server, deployment, stats);
@@ -206,11 +207,12 @@ fn start_site(fleet: &Site, server: &Server, stats: &mut Stats) {
     let max_nodes = if is_exhaustive() { usize::MAX } else { 1 };
     for deployment in &fleet.model.deployments {
         for node in deployment.nodes.iter().take(max_nodes) {
-            let instance = log_in(fleet.launch(server, deployment, node), fleet, deployment).start();
+            let instance =
+                with_admin_login(fleet.launch(server, deployment, node), fleet, deployment).start();
             // redis.conf, and users.acl if there are users.
             stats.files += 1 + usize::from(!deployment.users.is_empty());
             if fleet.passwords.is_none() && !deployment.users.is_empty() {
-                assert_locked(&instance);
+                assert_requires_auth(&instance);
                 continue;
             }
             let compared = compare::config(&instance, deployment, node, fleet.passwords.as_ref());
@@ -233,16 +235,16 @@ fn start_site(fleet: &Site, server: &Server, stats: &mut Stats) {
             stats.files += 1;
             // Its users.acl has no passwords yet.
             if password.is_some() && fleet.passwords.is_none() && !set.users.is_empty() {
-                assert_locked(&sentinel);
+                assert_requires_auth(&sentinel);
                 continue;
             }
-            stats.settings += compare_watches(&sentinel, fleet, set);
+            stats.settings += compare_monitors(&sentinel, fleet, set);
         }
     }
 }
 
 /// A password is needed to log in.
-fn assert_locked(instance: &RunningServer) {
+fn assert_requires_auth(instance: &RunningServer) {
     let error = instance.try_command(&["PING"]).unwrap_err();
     assert_eq!(error.code(), Some("NOAUTH"), "{}: {error}", instance.server());
 }
@@ -274,7 +276,7 @@ fn compare_users(instance: &RunningServer, deployment: &Deployment, passwords: &
     assert!(deployment.users.iter().any(|user| {
         user.name.value == "default" && user.rules.iter().all(|rule| rule.value == AclRule::Off)
     }));
-    let anonymous = std::net::TcpStream::connect(instance.socket()).unwrap();
+    let anonymous = std::net::TcpStream::connect(instance.socket_addr()).unwrap();
     assert!(ping(anonymous).starts_with("-NOAUTH"), "{server}: the default user is off");
     deployment.users.len()
 }
@@ -321,11 +323,11 @@ fn expected_user(instance: &RunningServer, user: &User, passwords: &Passwords) -
 }
 
 /// Asserts that `SENTINEL MASTER` matches each monitored deployment. Returns the number of compared fields.
-fn compare_watches(sentinel: &RunningServer, fleet: &Site, set: &SentinelSet) -> usize {
+fn compare_monitors(sentinel: &RunningServer, fleet: &LocalFleet, set: &SentinelSet) -> usize {
     let mut compared = 0;
     for deployment in &fleet.model.deployments {
-        let Topology::Sentinel { primary, watch: monitor } = &deployment.topology else { continue };
-        assert_eq!(monitor.set.value, set.name.value);
+        let Topology::Sentinel { primary, monitor } = &deployment.topology else { continue };
+        assert_eq!(monitor.sentinel_set.value, set.name.value);
         let node = &deployment.nodes[*primary];
         let mut expected = vec![
             ("ip".to_owned(), fleet.model.host(node.host).address.value.clone()),
@@ -340,7 +342,7 @@ fn compare_watches(sentinel: &RunningServer, fleet: &Site, set: &SentinelSet) ->
             }
         }
         for (field, value) in expected {
-            let shown = sentinel_field(sentinel, &monitor.master_name, &field);
+            let shown = sentinel_master_field(sentinel, &monitor.master_name, &field);
             assert_eq!(shown, Some(value), "{}: {field} of {}", sentinel.server(), monitor.master_name);
             compared += 1;
         }
@@ -349,7 +351,7 @@ fn compare_watches(sentinel: &RunningServer, fleet: &Site, set: &SentinelSet) ->
 }
 
 /// Starts every memcached of a deployment with its rendered arguments, and compares `stats settings`.
-fn start_memcached(fleet: &Site, server: &Server, deployment: &Memcached, stats: &mut Stats) {
+fn start_memcached(fleet: &LocalFleet, server: &Server, deployment: &Memcached, stats: &mut Stats) {
     let version = server.catalog_version();
     for node in &deployment.nodes {
         let name = &deployment.name.value;
@@ -357,15 +359,16 @@ fn start_memcached(fleet: &Site, server: &Server, deployment: &Memcached, stats:
         let arguments: Vec<String> =
             String::from_utf8(argv.to_vec()).unwrap().lines().map(str::to_owned).collect();
         let address = loopback(&fleet.model.host(node.host).address.value);
-        let instance = server.launch().only_args(arguments).at(SocketAddrV4::new(address, node.port)).start();
+        let instance =
+            server.launch().only_args(arguments).listening_at(SocketAddrV4::new(address, node.port)).start();
         stats.files += 1;
-        let lines = instance.memcached("stats settings");
+        let lines = instance.memcached_command("stats settings");
         let shown: BTreeMap<&str, &str> =
             lines.iter().filter_map(|line| line.strip_prefix("STAT ")?.split_once(' ')).collect();
         for (name, value) in node.overrides.arguments() {
             let facts = catalog::memcached::option(name).and_then(|known| known.at(version));
             let Some(stat) = facts.and_then(|facts| facts.stat) else { continue };
-            let Some(expected) = as_stat(name, value) else { continue };
+            let Some(expected) = expected_stat_value(name, value) else { continue };
             assert_eq!(shown.get(stat.name), Some(&expected.as_str()), "{server}: {name}");
             stats.settings += 1;
         }
@@ -373,7 +376,7 @@ fn start_memcached(fleet: &Site, server: &Server, deployment: &Memcached, stats:
 }
 
 /// What `stats settings` prints for the options of our examples.
-fn as_stat(name: &str, value: Option<&str>) -> Option<String> {
+fn expected_stat_value(name: &str, value: Option<&str>) -> Option<String> {
     let value = value?;
     match name {
         "memory-limit" => Some((value.parse::<u64>().ok()? << 20).to_string()),
@@ -425,14 +428,18 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
         build_key(server),
     );
     let spec = Path::new("odd.toml");
-    let passwords = Passwords { all: Some(password.to_owned()) };
-    let fleet = match Site::render(&SpecFiles::default().with(spec, text), spec, Some(passwords.clone())) {
+    let passwords = Passwords { fixed_value: Some(password.to_owned()) };
+    let fleet = match LocalFleet::render(
+        &SpecFiles::default().with_file(spec, text),
+        spec,
+        Some(passwords.clone()),
+    ) {
         Ok(fleet) => fleet,
-        Err(SiteError::Render(reason)) => {
+        Err(LocalFleetError::Render(reason)) => {
             assert!(!reason.contains(password) || password == "plain", "a secret in a message: {reason}");
             return false;
         }
-        Err(SiteError::Diagnostics(reason)) => panic!("{reason}"),
+        Err(LocalFleetError::Diagnostics(reason)) => panic!("{reason}"),
     };
     let deployment = &fleet.model.deployments[0];
     let node = &deployment.nodes[0];
@@ -443,7 +450,7 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
 }
 
 /// The servers on which the Sentinel failover is tested.
-fn fleet_servers() -> Vec<&'static Server> {
+fn failover_test_servers() -> Vec<&'static Server> {
     Servers::get_each(&[
         (Engine::Redis, "6.2"),
         (Engine::Redis, "7.0"),
@@ -455,7 +462,7 @@ fn fleet_servers() -> Vec<&'static Server> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_local_sentinel_set_fails_over() {
-    in_parallel(fleet_servers(), |server| {
+    in_parallel(failover_test_servers(), |server| {
         let engine = server.engine.name();
         let local = localize("examples/local/local.toml", server, |_| {
             format!(
@@ -465,7 +472,7 @@ fn the_local_sentinel_set_fails_over() {
                  [{engine}.sessions.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
             )
         });
-        let fleet = Site::render(&local.spec_files, &local.top, Some(Passwords::default()))
+        let fleet = LocalFleet::render(&local.spec_files, &local.spec_path, Some(Passwords::default()))
             .unwrap_or_else(|reason| panic!("{server}: {reason}"));
         fail_over(&fleet, server, "sessions");
         println!("{server}: a sentinel set failed over");

@@ -38,14 +38,18 @@ fn a_server_starts_answers_saves_rewrites_and_stops() {
     for server in Servers::redis_like() {
         let instance = server.launch().line("maxmemory 100mb").start();
         let pid = instance.pid();
-        assert_eq!(instance.info("process_id"), Some(pid.to_string()), "{server}: the wrapper must exec");
+        assert_eq!(
+            instance.info_field("process_id"),
+            Some(pid.to_string()),
+            "{server}: the wrapper must exec"
+        );
         assert_eq!(instance.config_get_all()["maxmemory"], "104857600", "{server}");
 
         instance.command(&["SET", "key", "value"]);
         instance.command(&["BGSAVE"]);
         wait::until("the background save is done", || {
-            instance.info("rdb_bgsave_in_progress").as_deref() == Some("0")
-                && instance.info("rdb_last_bgsave_status").as_deref() == Some("ok")
+            instance.info_field("rdb_bgsave_in_progress").as_deref() == Some("0")
+                && instance.info_field("rdb_last_bgsave_status").as_deref() == Some("ok")
                 && instance.dir().join("dump.rdb").exists()
         });
 
@@ -68,7 +72,7 @@ fn a_restart_keeps_data_and_rewritten_settings() {
         instance.command(&["CONFIG", "SET", "hz", "17"]);
         instance.command(&["CONFIG", "REWRITE"]);
         instance.restart();
-        assert_eq!(instance.text(&["GET", "key"]), "value", "{server}");
+        assert_eq!(instance.command_text(&["GET", "key"]), "value", "{server}");
         assert_eq!(instance.config_get_all()["hz"], "17", "{server}");
     }
 }
@@ -81,7 +85,7 @@ fn a_server_behind_a_password_counts_as_started() {
         instance.command(&["CONFIG", "SET", "requirepass", "new"]);
         assert!(instance.try_command(&["PING"]).is_err(), "{server}");
         instance.set_login(Some("default"), "new");
-        assert_eq!(instance.text(&["PING"]), "PONG", "{server}");
+        assert_eq!(instance.command_text(&["PING"]), "PONG", "{server}");
     }
 }
 
@@ -92,7 +96,7 @@ fn a_rejected_configuration_says_where_and_why() {
         let launch = server.launch();
         let file = launch.write("own.conf", &format!("port {}\n\nmaxmemory 1x\n", launch.port_number()));
         let failure = launch.file(file).try_start().unwrap_err();
-        let fatal = failure.fatal.as_ref().unwrap();
+        let fatal = failure.config_error.as_ref().unwrap();
         assert_eq!((fatal.line, fatal.text.as_str()), (3, "maxmemory 1x"), "{server}");
         assert_eq!(fatal.message, "argument must be a memory value", "{server}");
         assert!(!failure.is_crash() && !failure.status.unwrap().success(), "{server}");
@@ -105,7 +109,7 @@ fn a_start_that_fails_after_parsing_says_why() {
     for server in Servers::redis_like() {
         let failure = server.launch().line("aclfile /does/not/exist").try_start().unwrap_err();
         assert!(
-            failure.fatal.is_none() && failure.output.contains("Aborting"),
+            failure.config_error.is_none() && failure.output.contains("Aborting"),
             "{server}: {}",
             failure.output
         );
@@ -127,7 +131,7 @@ fn sentinel_mode_starts_and_rewrites_its_file() {
     for server in Servers::redis_like() {
         let sentinel = server.launch_sentinel().line("sentinel monitor main 127.0.0.1 1 1").start();
         // The name of the field differs between the engines.
-        assert!(sentinel.text(&["INFO", "server"]).contains("_mode:sentinel"), "{server}");
+        assert!(sentinel.command_text(&["INFO", "server"]).contains("_mode:sentinel"), "{server}");
         wait::until("the sentinel wrote its id", || sentinel.config_text().contains("sentinel myid"));
     }
 }
@@ -137,13 +141,16 @@ fn sentinel_mode_starts_and_rewrites_its_file() {
 fn memcached_answers() {
     for server in Servers::by_engine(Engine::Memcached) {
         let instance = server.launch().arg("-m").arg("100").start();
-        assert_eq!(instance.memcached("version"), [format!("VERSION {}", server.version)]);
-        assert!(instance.memcached("stats").contains(&format!("STAT pid {}", instance.pid())), "{server}");
+        assert_eq!(instance.memcached_command("version"), [format!("VERSION {}", server.version)]);
         assert!(
-            instance.memcached("stats settings").contains(&"STAT maxbytes 104857600".to_owned()),
+            instance.memcached_command("stats").contains(&format!("STAT pid {}", instance.pid())),
             "{server}"
         );
-        assert_eq!(instance.memcached("get nothing"), [""; 0]);
+        assert!(
+            instance.memcached_command("stats settings").contains(&"STAT maxbytes 104857600".to_owned()),
+            "{server}"
+        );
+        assert_eq!(instance.memcached_command("get nothing"), [""; 0]);
         let failure = server.launch().arg("-m").arg("0x").arg("--no-such-option").try_start().unwrap_err();
         assert!(failure.reason().contains("exit status"), "{server}: {}", failure.reason());
     }
@@ -155,7 +162,7 @@ fn sentinels_discover_their_replicas_and_peers() {
     in_parallel(Servers::redis_like(), |server| {
         let replicated = fleet::replicated(server, 1, &[]);
         let sentinels = fleet::sentinels(server, &replicated, "main", 2, 1);
-        let quorum = fleet::sentinel_field(&sentinels[0], "main", "quorum");
+        let quorum = fleet::sentinel_master_field(&sentinels[0], "main", "quorum");
         assert_eq!(quorum.as_deref(), Some("1"), "{server}");
     });
 }
@@ -165,8 +172,8 @@ fn sentinels_discover_their_replicas_and_peers() {
 fn a_cluster_forms() {
     in_parallel(Servers::redis_like(), |server| {
         let nodes = fleet::cluster_nodes(server, 3, &[]);
-        fleet::join(&nodes);
-        let info = nodes[2].text(&["CLUSTER", "INFO"]);
+        fleet::join_into_cluster(&nodes);
+        let info = nodes[2].command_text(&["CLUSTER", "INFO"]);
         assert!(info.contains("cluster_slots_ok:16384"), "{server}");
     });
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
-use crate::support::cli::{cachewright, combined};
+use crate::support::cli::{cachewright, stdout_and_stderr};
 use crate::support::corpus::Corpus;
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
@@ -83,7 +83,7 @@ fn start(server: &Server, text: &[u8]) -> RunningServer {
         launch.dir().display()
     );
     for (_, line) in ConfDoc::parse(text).directives() {
-        let name = line.key();
+        let name = line.lowercase_name();
         if HOST_SETTINGS.contains(&&*name) || name.starts_with("tls-") {
             continue;
         }
@@ -121,7 +121,7 @@ impl SecretSource for ImportedSecrets {
 }
 
 /// The files of a kind that Redis 7.0.15 accepts; for memcached, all files.
-fn accepted(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
+fn accepted_files(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
     corpus.files(&[kind]).into_iter().filter(|file| !file.is_rejected()).map(|file| file.path).collect()
 }
 
@@ -133,7 +133,7 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
     let files = [ServerFiles::read(kind, path, text, &SpecFiles::default())];
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);
-    let Some(checked) = compiled.take_checked() else {
+    let Some(checked) = compiled.take_checked_model() else {
         let titles: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();
         return Err(format!("the spec has errors: {titles:?}\n{}", imported.text));
     };
@@ -167,7 +167,7 @@ fn assert_lossless(
 
 fn redis_conf_gives_the_same_server(corpus: &Corpus) {
     let server = Servers::get(Engine::Redis, "7.0");
-    assert_lossless(&accepted(corpus, "redis"), corpus.minimum(7, 100), |path| {
+    assert_lossless(&accepted_files(corpus, "redis"), corpus.min_file_count(7, 100), |path| {
         let (conf, spec) = imported(path, "7.0", "redis.conf")?;
         let before = start(server, &std::fs::read(path).unwrap());
         let mut found = differences(&before, &start(server, &conf));
@@ -197,7 +197,7 @@ fn acl_files_give_the_same_users(corpus: &Corpus) {
         }
         panic!("no user may read the others: {}", String::from_utf8_lossy(text))
     };
-    assert_lossless(&accepted(corpus, "acl"), corpus.minimum(3, 10), |path| {
+    assert_lossless(&accepted_files(corpus, "acl"), corpus.min_file_count(3, 10), |path| {
         let (file, spec) = imported(path, "7.0", "users.acl")?;
         let (before, after) = (users(&std::fs::read(path).unwrap()), users(&file));
         Ok(if before == after { Vec::new() } else { vec![before, after, spec] })
@@ -210,7 +210,7 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
         let launch = server.launch_sentinel();
         let dir = launch.dir().display().to_string();
         let mut lines = format!("port {}\nbind 127.0.0.1\ndir {dir}\n", launch.port_number());
-        for (_, line) in ConfDoc::parse(text).directives().filter(|(_, line)| line.is("sentinel")) {
+        for (_, line) in ConfDoc::parse(text).directives().filter(|(_, line)| line.has_name("sentinel")) {
             let mut args: Vec<Vec<u8>> = line.args.iter().map(|arg| arg.value.clone()).collect();
             let name = String::from_utf8_lossy(&args[0]).to_ascii_lowercase();
             // Sentinel would connect to the addresses in `known-` lines.
@@ -245,7 +245,7 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
         }
         all
     };
-    assert_lossless(&accepted(corpus, "sentinel"), corpus.minimum(3, 20), |path| {
+    assert_lossless(&accepted_files(corpus, "sentinel"), corpus.min_file_count(3, 20), |path| {
         let (conf, spec) = imported(path, "7.0", "sentinel.conf")?;
         let (before, after) = (reported_settings(&std::fs::read(path).unwrap()), reported_settings(&conf));
         Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
@@ -265,11 +265,11 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
                 launch = value.into_iter().fold(launch, crate::support::launch::Launch::arg);
             }
         }
-        let mut rows = launch.start().memcached("stats settings");
+        let mut rows = launch.start().memcached_command("stats settings");
         rows.retain(|row| !row.contains("port") && !row.contains("inter ") && !row.contains("umask"));
         rows
     };
-    let files: Vec<PathBuf> = accepted(corpus, "memcached")
+    let files: Vec<PathBuf> = accepted_files(corpus, "memcached")
         .into_iter()
         .filter(|path| {
             let text = std::fs::read_to_string(path).unwrap();
@@ -277,7 +277,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
             ConfigKind::detect(path, &text) == Some(ConfigKind::Memcached) && !text.contains("${")
         })
         .collect();
-    assert_lossless(&files, corpus.minimum(3, 10), |path| {
+    assert_lossless(&files, corpus.min_file_count(3, 10), |path| {
         let text = std::fs::read_to_string(path).unwrap();
         let variable = |name: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
@@ -326,7 +326,7 @@ fn running_servers_are_taken_over() {
     let files = [conf(first, ""), conf(second, &format!("replicaof 127.0.0.1 {first}\n"))];
     let start = |file: &Path, port: u16| {
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
-        server.launch().file(file).at(socket).login(None, "old-secret").start()
+        server.launch().file(file).listening_at(socket).login(None, "old-secret").start()
     };
     let (primary, replica) = (start(&files[0], first), start(&files[1], second));
     wait_for_replica(&replica);
@@ -339,7 +339,7 @@ fn running_servers_are_taken_over() {
         let secrets = std::fs::read_to_string(root.join("secrets.env")).unwrap_or_default();
         let secrets = secrets.lines().filter_map(|line| line.split_once('='));
         let output = command.args(arguments).current_dir(root).envs(secrets).output().unwrap();
-        let printed = combined(&output);
+        let printed = stdout_and_stderr(&output);
         assert_eq!(output.status.code(), Some(0), "{arguments:?}\n{printed}");
         printed
     };
@@ -356,7 +356,8 @@ fn running_servers_are_taken_over() {
         let script = deployment.join(format!("local-{port}/start.sh"));
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let secrets = root.join("secrets.env").display().to_string();
-        let launch = server.launch().via_script(script).at(socket).env("CACHEWRIGHT_SECRETS", &secrets);
+        let launch =
+            server.launch().via_script(script).listening_at(socket).env("CACHEWRIGHT_SECRETS", &secrets);
         let launch =
             launch.env("CACHEWRIGHT_ADOPT", &root.join(format!("redis-{port}.conf")).display().to_string());
         launch
@@ -368,12 +369,15 @@ fn running_servers_are_taken_over() {
     wait_for_replica(&replica);
     let mut primary = take_over(primary, first);
     wait_for_replica(&replica);
-    assert_eq!((primary.text(&["DBSIZE"]), replica.text(&["DBSIZE"])), ("50".to_owned(), "50".to_owned()));
+    assert_eq!(
+        (primary.command_text(&["DBSIZE"]), replica.command_text(&["DBSIZE"])),
+        ("50".to_owned(), "50".to_owned())
+    );
     run(&["drift", "shop.toml"]);
     primary.set_login(Some("app"), "app-secret");
-    assert_eq!(primary.text(&["GET", "cart:7"]), "full");
+    assert_eq!(primary.command_text(&["GET", "cart:7"]), "full");
     primary.set_login(Some("old"), "known-by-hash");
-    assert_eq!(primary.text(&["GET", "cart:7"]), "full");
+    assert_eq!(primary.command_text(&["GET", "cart:7"]), "full");
 }
 
 crate::corpus_tests!(

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Output;
 
 use crate::support::cli::cachewright;
-use crate::support::fleet::{cluster_nodes, join, replicated, sentinels};
+use crate::support::fleet::{cluster_nodes, join_into_cluster, replicated, sentinels};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tls::Certificates;
@@ -64,7 +64,7 @@ fn a_replicated_set_with_sentinels_is_imported() {
 fn a_cluster_is_imported() {
     let server = Servers::get(Engine::Valkey, "9");
     let nodes = cluster_nodes(server, 3, &[]);
-    join(&nodes);
+    join_into_cluster(&nodes);
     for node in &nodes {
         node.command(&["CONFIG", "SET", "cluster-require-full-coverage", "no"]);
     }
@@ -91,7 +91,7 @@ fn a_server_with_tls_is_imported() {
     let files =
         [("cert", certificates.cert()), ("key", certificates.key()), ("ca-cert", certificates.ca_cert())];
     let files = files.map(|(name, file)| format!("tls-{name}-file {file}"));
-    let _instance = launch.lines(lines).lines(files).tls(certificates.anonymous()).start();
+    let _instance = launch.lines(lines).lines(files).tls(certificates.client_without_cert()).start();
     let dir = tempfile::tempdir().unwrap();
     let address = format!("127.0.0.1:{port}");
     let plain = run_cli(dir.path(), &["import", "--live", &address]);

@@ -7,13 +7,12 @@
 #[path = "../support/mod.rs"]
 mod support;
 
-mod acl_agreement;
+mod acl_conformance;
 mod acl_permissions;
-mod agreement;
 mod analyze;
 mod bootstrap;
-mod canary;
 mod catalog;
+mod config_conformance;
 mod container_examples;
 mod derived_permissions;
 mod drift;
@@ -22,10 +21,11 @@ mod harness;
 mod import;
 mod import_live;
 mod keyspaces;
-mod memcached_agreement;
+mod memcached_conformance;
 mod random_specs;
 mod runbook;
-mod sentinel_agreement;
+mod secret_leaks;
+mod sentinel_conformance;
 mod start_script;
 mod systemd;
 mod tls;

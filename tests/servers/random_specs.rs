@@ -8,11 +8,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::support::compare::{self, ConfigComparison};
+use crate::support::local_fleet::{LocalFleet, LocalFleetError, with_admin_login};
 use crate::support::passwords::Passwords;
 use crate::support::random_spec;
 use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Server, Servers};
-use crate::support::site::{Site, SiteError, log_in};
 use crate::support::spec_files::SpecFiles;
 use crate::support::tls::Certificates;
 use cachewright::servers::catalog::{Target, VersionRange};
@@ -34,8 +34,8 @@ struct Stats {
     with_tls: usize,
     rejected: Vec<String>,
     started: usize,
-    rows: usize,
-    set: usize,
+    compared_rows: usize,
+    rows_set_by_spec: usize,
     mismatches: Vec<String>,
 }
 
@@ -60,8 +60,8 @@ fn valid_specs_start_and_match_the_model() {
             stats.with_tls,
             stats.rejected.len(),
             stats.started,
-            stats.rows,
-            stats.set,
+            stats.compared_rows,
+            stats.rows_set_by_spec,
             stats.mismatches.len()
         );
         stats.rejected.iter().chain(&stats.mismatches).for_each(|details| println!("    {details}"));
@@ -73,7 +73,13 @@ fn valid_specs_start_and_match_the_model() {
     assert!(rejected * 100 <= specs * MAX_REJECTED_PERCENT, "{rejected} of {specs} specs were refused");
 }
 
-fn try_seed(seed: u64, server: &Server, exact_target: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
+fn try_seed(
+    seed: u64,
+    server: &Server,
+    exact_target: &Target,
+    certificates: &Arc<Certificates>,
+    stats: &mut Stats,
+) {
     // Every third spec is declared for exactly this patch, the others for all patches of the minor.
     let versions = if seed.is_multiple_of(3) {
         exact_target.versions
@@ -82,23 +88,23 @@ fn try_seed(seed: u64, server: &Server, exact_target: &Target, certificates: &Ar
     };
     let spec = random_spec::spec(seed, &Target { versions, ..*exact_target }, certificates);
     let path = Path::new("random.toml");
-    let spec_files = SpecFiles::default().with(path, spec.text.clone());
+    let spec_files = SpecFiles::default().with_file(path, spec.text.clone());
     stats.specs += 1;
     stats.with_tls += usize::from(spec.has_tls);
-    let fleet = match Site::render(&spec_files, path, Some(Passwords::default())) {
+    let fleet = match LocalFleet::render(&spec_files, path, Some(Passwords::default())) {
         Ok(fleet) => fleet.with_certificates(certificates),
-        Err(SiteError::Diagnostics(findings)) => {
+        Err(LocalFleetError::Diagnostics(findings)) => {
             stats.rejected.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
             return;
         }
-        Err(SiteError::Render(cause)) => {
+        Err(LocalFleetError::Render(cause)) => {
             stats.mismatches.push(format!("seed {seed} is not rendered: {cause}"));
             return;
         }
     };
     let deployment = &fleet.model.deployments[0];
     for node in deployment.nodes.iter().take(NODES_STARTED) {
-        match log_in(fleet.launch(server, deployment, node), &fleet, deployment).try_start() {
+        match with_admin_login(fleet.launch(server, deployment, node), &fleet, deployment).try_start() {
             Err(failure) => {
                 let reason = failure.reason();
                 stats
@@ -106,11 +112,11 @@ fn try_seed(seed: u64, server: &Server, exact_target: &Target, certificates: &Ar
                     .push(format!("seed {seed}, {}: does not start: {reason}\n{}", node.id, spec.text));
             }
             Ok(instance) => {
-                let ConfigComparison { rows, set, mismatches } =
+                let ConfigComparison { rows, rows_set_by_spec: set, mismatches } =
                     compare::config(&instance, deployment, node, fleet.passwords.as_ref());
                 stats.started += 1;
-                stats.rows += rows;
-                stats.set += set;
+                stats.compared_rows += rows;
+                stats.rows_set_by_spec += set;
                 stats.mismatches.extend(
                     mismatches.into_iter().map(|details| format!("seed {seed}, {}: {details}", node.id)),
                 );

@@ -11,7 +11,7 @@ use crate::support::files::write;
 use crate::support::launch::Launch;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::spec_files::{SpecFiles, findings};
+use crate::support::spec_files::{SpecFiles, format_diagnostics};
 use crate::support::tools::{tool, tool_path};
 use cachewright::check::Checked;
 use cachewright::model::Model;
@@ -72,8 +72,8 @@ impl Installed {
         let port = Port::reserve();
         let path = Path::new("/nowhere/unit.toml");
         let text = spec(&root.path().canonicalize().unwrap(), port.number());
-        let compiled = SpecFiles::default().with(path, text).compile(path);
-        let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
+        let compiled = SpecFiles::default().with_file(path, text).compile(path);
+        let model = compiled.checked_model().unwrap_or_else(|| panic!("{}", format_diagnostics(&compiled)));
         let artifacts = render_all(&model, &RenderOptions::default()).unwrap();
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
@@ -104,12 +104,12 @@ impl Installed {
         let words = unit.command("ExecStart");
         assert_eq!(Path::new(&words[0]), server.binary, "the wrapper is the program");
         let socket = std::net::SocketAddrV4::new(std::net::Ipv4Addr::LOCALHOST, self.port.number());
-        server.launch().only_args(words[1..].to_vec()).port(self.port).at(socket)
+        server.launch().only_args(words[1..].to_vec()).port(self.port).listening_at(socket)
     }
 }
 
 /// The same server, started by a program that first lowers the limit of open files and sets a variable.
-fn wrapped(server: &Server, dir: &Path, max_files: &str, variable: &str) -> Server {
+fn with_wrapper_script(server: &Server, dir: &Path, max_files: &str, variable: &str) -> Server {
     let program = dir.join("program");
     let text = format!(
         "#!/bin/sh\nulimit -n {max_files}\n{variable}\nexec '{}' \"$@\"\n",
@@ -151,7 +151,7 @@ fn servers_start_like_their_units() {
         let installed = Installed::new(|root, port| standalone(server, root, port, bin_dir.path(), ""));
         let unit = installed.unit();
         let max_files = unit.get("LimitNOFILE").unwrap().to_owned();
-        let server = wrapped(server, bin_dir.path(), &max_files, "");
+        let server = with_wrapper_script(server, bin_dir.path(), &max_files, "");
         Installed::prepare(&unit);
         let model = installed.model.clone();
         let (deployment, node) = (&model.deployments[0], &model.deployments[0].nodes[0]);
@@ -196,7 +196,7 @@ fn servers_with_type_notify_report_readiness() {
         assert_eq!(unit.get("Type"), Some("notify"));
         let socket = UnixDatagram::bind(bin_dir.path().join("notify")).unwrap();
         let variable = format!("export NOTIFY_SOCKET='{}/notify'", bin_dir.path().display());
-        let server = wrapped(server, bin_dir.path(), "4096", &variable);
+        let server = with_wrapper_script(server, bin_dir.path(), "4096", &variable);
         Installed::prepare(&unit);
         let (instance, _root) = installed.start(&server, &unit);
         if sends_ready(&socket) {
@@ -241,7 +241,7 @@ fn sentinels_start_like_their_units() {
         });
         let unit = installed.artifacts.iter().find(|file| file.path.contains("-sentinel-main-")).unwrap();
         let unit = Unit::parse(std::str::from_utf8(&unit.bytes).unwrap());
-        let server = wrapped(server, bin_dir.path(), unit.get("LimitNOFILE").unwrap(), "");
+        let server = with_wrapper_script(server, bin_dir.path(), unit.get("LimitNOFILE").unwrap(), "");
         Installed::prepare(&unit);
         let (instance, _root) = installed.start(&server, &unit);
         let reply: Vec<String> = redis::cmd("SENTINEL")
@@ -272,7 +272,7 @@ fn memcached_starts_like_its_unit() {
         let argv = installed.artifacts.iter().find(|file| file.path.ends_with("memcached.argv")).unwrap();
         let argv = String::from_utf8(argv.bytes.to_vec()).unwrap();
         assert_eq!(unit.command("ExecStart")[1..], argv.lines().collect::<Vec<_>>());
-        let server = wrapped(server, bin_dir.path(), "3000", "");
+        let server = with_wrapper_script(server, bin_dir.path(), "3000", "");
         let (instance, _root) = installed.start(&server, &unit);
         assert_eq!(open_files_limit(instance.pid()), "3000", "{server}");
     }

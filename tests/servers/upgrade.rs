@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use crate::support::local_fleet::{LocalFleet, text_setting};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::site::{Site, text_setting};
 use crate::support::spec_files::SpecFiles;
 use cachewright::change::{DiffSide, Subject, diff};
 use cachewright::model::hidden_directives;
@@ -17,10 +17,10 @@ use cachewright::servers::catalog::{self, MinorVersion, directive, minor};
 struct ServerRun {
     server: &'static Server,
     engine: catalog::Engine,
-    site: Site,
+    fleet: LocalFleet,
     config: BTreeMap<String, String>,
     /// Its data directory, with a snapshot and an append-only file.
-    data: PathBuf,
+    data_dir: PathBuf,
 }
 
 impl ServerRun {
@@ -35,7 +35,8 @@ impl ServerRun {
             port.number()
         );
         let path = Path::new("/upgrade/spec.toml");
-        let fleet = Site::render(&SpecFiles::default().with(path, spec), path, Some(Passwords::default()));
+        let fleet =
+            LocalFleet::render(&SpecFiles::default().with_file(path, spec), path, Some(Passwords::default()));
         let fleet = fleet.unwrap_or_else(|reason| panic!("{server}: {reason}"));
         let deployment = &fleet.model.deployments[0];
         let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
@@ -49,7 +50,7 @@ impl ServerRun {
         for command in ["SET k v", "HSET h f v", "XADD s 1-1 f v", "ZADD z 1 m", "SAVE"] {
             instance.command(&command.split(' ').collect::<Vec<_>>());
         }
-        ServerRun { server, engine, site: fleet, config, data }
+        ServerRun { server, engine, fleet, config, data_dir: data }
     }
 
     fn minor(&self) -> &'static MinorVersion {
@@ -57,7 +58,7 @@ impl ServerRun {
     }
 
     /// The settings that really differ, by their newest names.
-    fn differing(&self, new: &ServerRun) -> BTreeSet<String> {
+    fn actual_changes(&self, new: &ServerRun) -> BTreeSet<String> {
         let differ =
             |(name, value): &(&String, &String)| new.config.get(*name).is_some_and(|new| new != *value);
         let names = self.config.iter().filter(differ).map(|(name, _)| {
@@ -67,9 +68,9 @@ impl ServerRun {
         names.collect()
     }
 
-    fn reported(&self, new: &ServerRun) -> BTreeSet<String> {
+    fn predicted_changes(&self, new: &ServerRun) -> BTreeSet<String> {
         let [old, new] =
-            [self, new].map(|run| DiffSide { model: &run.site.model, files: &run.site.artifacts });
+            [self, new].map(|run| DiffSide { model: &run.fleet.model, files: &run.fleet.artifacts });
         let changes = diff(old, new).nodes.into_iter().flat_map(|node| node.changes);
         let names = changes.filter_map(|change| match change.subject {
             Subject::Setting(name) | Subject::Default(name) => Some(name),
@@ -79,12 +80,12 @@ impl ServerRun {
     }
 
     /// Whether it starts with the snapshot of another server, and has its keys.
-    fn loads(&self, other: &ServerRun) -> bool {
+    fn loads_snapshot_of(&self, other: &ServerRun) -> bool {
         let launch = self.server.launch();
-        std::fs::copy(other.data.join("dump.rdb"), launch.dir().join("dump.rdb")).unwrap();
+        std::fs::copy(other.data_dir.join("dump.rdb"), launch.dir().join("dump.rdb")).unwrap();
         launch
             .try_start()
-            .is_ok_and(|instance| instance.info("db0").is_some_and(|keys| keys.starts_with("keys=4,")))
+            .is_ok_and(|instance| instance.info_field("db0").is_some_and(|keys| keys.starts_with("keys=4,")))
     }
 }
 
@@ -109,9 +110,13 @@ fn predicted_changes_match_real_upgrades() {
     for (old, new) in neighbours.chain(migrations.map(Option::unwrap)) {
         for (old, new) in [(old, new), (new, old)] {
             let transition = format!("{} to {}", old.server, new.server);
-            assert_eq!(old.differing(new), old.reported(new), "{transition}");
-            assert_eq!(new.loads(old), new.minor().can_load_data_from(old.minor()), "{transition}");
-            differing += old.differing(new).len();
+            assert_eq!(old.actual_changes(new), old.predicted_changes(new), "{transition}");
+            assert_eq!(
+                new.loads_snapshot_of(old),
+                new.minor().can_load_data_from(old.minor()),
+                "{transition}"
+            );
+            differing += old.actual_changes(new).len();
             pairs += 1;
         }
     }
@@ -123,6 +128,6 @@ fn predicted_changes_match_real_upgrades() {
 fn old_servers_ignore_newer_append_only_files() {
     let (old, new) = (Servers::get(Engine::Redis, "6.2"), Servers::get(Engine::Redis, "7.0"));
     let new = ServerRun::new(new, &Port::reserve());
-    let launch = old.launch().line("appendonly yes").line(format!("dir {}", new.data.display()));
-    assert_eq!(launch.start().info("db0"), None);
+    let launch = old.launch().line("appendonly yes").line(format!("dir {}", new.data_dir.display()));
+    assert_eq!(launch.start().info_field("db0"), None);
 }

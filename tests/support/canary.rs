@@ -17,13 +17,13 @@ pub(crate) struct Canary(pub(crate) usize);
 
 impl Canary {
     /// The part that does not change with quoting.
-    pub(crate) fn core(self) -> String {
+    pub(crate) fn marker(self) -> String {
         format!("{PREFIX}{:04}{SUFFIX}", self.0)
     }
 
     /// The whole secret.
     pub(crate) fn value(self) -> String {
-        self.core() + SPECIAL_CHARS
+        self.marker() + SPECIAL_CHARS
     }
 
     /// Its SHA-256, as ACL files have it.
@@ -35,7 +35,7 @@ impl Canary {
 
     /// Whether a text contains the secret, apart from quoting.
     pub(crate) fn is_in(self, text: &[u8]) -> bool {
-        String::from_utf8_lossy(text).contains(&self.core())
+        String::from_utf8_lossy(text).contains(&self.marker())
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct Run {
 
 impl Run {
     /// Standard output followed by standard error.
-    pub(crate) fn all(&self) -> String {
+    pub(crate) fn combined_output(&self) -> String {
         format!("{}{}", self.out, self.err)
     }
 }
@@ -65,6 +65,6 @@ pub(crate) fn transcript(dir: &Path, args: &[&str]) -> String {
 }
 
 /// Standard output followed by standard error.
-pub(crate) fn combined(output: &Output) -> String {
+pub(crate) fn stdout_and_stderr(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }

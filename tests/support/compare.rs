@@ -15,7 +15,7 @@ pub(crate) struct ConfigComparison {
     /// The number of rows of CONFIG GET * that were compared with the model.
     pub(crate) rows: usize,
     /// The number of these that the spec sets.
-    pub(crate) set: usize,
+    pub(crate) rows_set_by_spec: usize,
     pub(crate) mismatches: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn config(
     let mut comparison = ConfigComparison::default();
     for (name, row) in &rows {
         comparison.rows += 1;
-        comparison.set += usize::from(row.setting.is_some());
+        comparison.rows_set_by_spec += usize::from(row.setting.is_some());
         let Some(actual) = actual.get(*name) else {
             comparison.mismatches.push(format!("{name} is not printed"));
             continue;
@@ -57,7 +57,7 @@ fn difference(
     actual: &[u8],
     passwords: Option<&Passwords>,
 ) -> Option<String> {
-    let text = |value: &Value| value.printed(row.directive, version);
+    let text = |value: &Value| value.to_config_get(row.directive, version);
     let quoted = |expected: Vec<u8>| format!("{:?}", String::from_utf8_lossy(&expected));
     match &row.expected {
         ExpectedValue::Value(value) => {

@@ -48,7 +48,7 @@ impl Corpus {
     }
 
     /// Selects the number of files that a test must cover in this corpus.
-    pub(crate) fn minimum(&self, bundled: usize, external: usize) -> usize {
+    pub(crate) fn min_file_count(&self, bundled: usize, external: usize) -> usize {
         if self.is_external { external } else { bundled }
     }
 }

@@ -2,16 +2,16 @@
 
 use cachewright::spec::SecretRef;
 
-use super::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
+use super::fleet::{sentinel_master_field, wait_for_replica, wait_for_sentinel};
+use super::local_fleet::{ADMIN, LocalFleet, start_all};
 use super::passwords::Passwords;
 use super::running_server::RunningServer;
 use super::servers::Server;
-use super::site::{ADMIN, Site, start_all};
 use super::wait;
 
 /// Bootstraps the deployment, triggers a failover, and checks that no user lacked a permission.
 #[track_caller]
-pub(crate) fn fail_over(fleet: &Site, server: &Server, name: &str) {
+pub(crate) fn fail_over(fleet: &LocalFleet, server: &Server, name: &str) {
     let deployment = fleet.model.deployments.iter().find(|d| d.name.value == name).unwrap();
     let servers = start_all(fleet, server, deployment);
     let password = Passwords::default().value(&SecretRef::Env("ADMIN".to_owned()));
@@ -34,8 +34,11 @@ pub(crate) fn fail_over(fleet: &Site, server: &Server, name: &str) {
     }
 
     let sentinel_set = &fleet.model.sentinels[0];
-    let sentinels: Vec<RunningServer> =
-        sentinel_set.nodes.iter().map(|node| fleet.launch_sentinel(server, sentinel_set, node).start()).collect();
+    let sentinels: Vec<RunningServer> = sentinel_set
+        .nodes
+        .iter()
+        .map(|node| fleet.launch_sentinel(server, sentinel_set, node).start())
+        .collect();
     for sentinel in &sentinels {
         wait_for_sentinel(sentinel, name, 2, 2);
         wait::until("the quorum is there", || {
@@ -50,9 +53,9 @@ pub(crate) fn fail_over(fleet: &Site, server: &Server, name: &str) {
     wait::until("the old primary is a replica", || role(&servers[0]).as_deref() == Some("slave"));
     wait::until("it is in sync", || is_link_up(&servers[0]));
     for sentinel in &sentinels {
-        let old = [servers[0].socket().ip().to_string(), servers[0].port().to_string()].map(Some);
+        let old = [servers[0].socket_addr().ip().to_string(), servers[0].port().to_string()].map(Some);
         wait::until("every sentinel knows the new primary", || {
-            let current = ["ip", "port"].map(|field| sentinel_field(sentinel, name, field));
+            let current = ["ip", "port"].map(|field| sentinel_master_field(sentinel, name, field));
             current.iter().all(Option::is_some) && current != old
         });
     }

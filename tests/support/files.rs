@@ -12,7 +12,7 @@ use super::spec_files::SpecFiles;
 #[track_caller]
 pub(crate) fn render(spec: &str) -> Vec<Artifact> {
     let path = Path::new("test.toml");
-    SpecFiles::default().with(path, spec.to_owned()).render(path)
+    SpecFiles::default().with_file(path, spec.to_owned()).render(path)
 }
 
 /// Writes a file atomically, and creates its parent directories.

@@ -35,7 +35,9 @@ pub(crate) fn replicated(server: &Server, replicas: usize, lines: &[&str]) -> Re
 /// Waits until a replica is in sync with its primary.
 #[track_caller]
 pub(crate) fn wait_for_replica(replica: &RunningServer) {
-    wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
+    wait::until("the replica is in sync", || {
+        replica.info_field("master_link_status").as_deref() == Some("up")
+    });
 }
 
 /// Starts sentinels that monitor the primary of `monitored` as `name`, and waits until each knows all replicas and all
@@ -67,15 +69,21 @@ pub(crate) fn sentinels(
 
 /// Waits until a sentinel knows this number of replicas and of other sentinels.
 #[track_caller]
-pub(crate) fn wait_for_sentinel(sentinel: &RunningServer, name: &str, replicas: usize, other_sentinels: usize) {
+pub(crate) fn wait_for_sentinel(
+    sentinel: &RunningServer,
+    name: &str,
+    replicas: usize,
+    other_sentinels: usize,
+) {
     wait::until("the sentinel sees its set", || {
-        sentinel_field(sentinel, name, "num-slaves") == Some(replicas.to_string())
-            && sentinel_field(sentinel, name, "num-other-sentinels") == Some(other_sentinels.to_string())
+        sentinel_master_field(sentinel, name, "num-slaves") == Some(replicas.to_string())
+            && sentinel_master_field(sentinel, name, "num-other-sentinels")
+                == Some(other_sentinels.to_string())
     });
 }
 
 /// A field of the reply to `SENTINEL MASTER name`.
-pub(crate) fn sentinel_field(sentinel: &RunningServer, name: &str, field: &str) -> Option<String> {
+pub(crate) fn sentinel_master_field(sentinel: &RunningServer, name: &str, field: &str) -> Option<String> {
     let reply = sentinel.try_command(&["SENTINEL", "MASTER", name]).ok()?;
     let fields: Vec<(String, String)> = redis::from_redis_value(reply).ok()?;
     fields.into_iter().find_map(|(key, value)| (key == field).then_some(value))
@@ -98,7 +106,7 @@ pub(crate) fn cluster_nodes(server: &Server, count: usize, lines: &[&str]) -> Ve
 
 /// Joins nodes to a cluster where each is the primary of an equal share of the slots, and waits until it is complete.
 #[track_caller]
-pub(crate) fn join(nodes: &[RunningServer]) {
+pub(crate) fn join_into_cluster(nodes: &[RunningServer]) {
     const SLOTS: usize = 16_384;
     for (index, node) in nodes.iter().enumerate() {
         let (first, end) = (index * SLOTS / nodes.len(), (index + 1) * SLOTS / nodes.len());
@@ -122,7 +130,7 @@ pub(crate) fn wait_for_cluster(nodes: &[RunningServer]) {
     let known = format!("cluster_known_nodes:{}", nodes.len());
     for node in nodes {
         wait::until("the cluster is complete", || {
-            let info = node.text(&["CLUSTER", "INFO"]);
+            let info = node.command_text(&["CLUSTER", "INFO"]);
             info.lines().any(|l| l.trim() == "cluster_state:ok") && info.lines().any(|l| l.trim() == known)
         });
     }

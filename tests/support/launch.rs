@@ -143,7 +143,7 @@ impl<'a> Launch<'a> {
     }
 
     /// Expects the server at this address, which its file configures. The test reserves the port.
-    pub(crate) fn at(mut self, socket: SocketAddrV4) -> Self {
+    pub(crate) fn listening_at(mut self, socket: SocketAddrV4) -> Self {
         assert!(socket.ip().is_loopback(), "{socket} is not this machine");
         self.address = Some(socket);
         self
@@ -197,10 +197,10 @@ impl<'a> Launch<'a> {
     }
 
     pub(crate) fn port_number(&self) -> u16 {
-        self.socket().port()
+        self.socket_addr().port()
     }
 
-    fn socket(&self) -> SocketAddr {
+    fn socket_addr(&self) -> SocketAddr {
         match self.address {
             Some(socket) => socket.into(),
             None => SocketAddr::from((Ipv4Addr::LOCALHOST, self.port.number())),
@@ -246,7 +246,7 @@ impl<'a> Launch<'a> {
         command.current_dir(self.dir.path());
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         let log = self.dir.path().join("output.log");
-        let (ready, socket) = (self.ready(), self.socket());
+        let (ready, socket) = (self.ready_check(), self.socket_addr());
         let (child, status) = spawn_and_wait(&mut command, &log, self.timeout, &ready)?;
         if let Some(status) = status {
             return Err(Box::new(StartFailure::new(Some(status), read(&log))));
@@ -258,7 +258,7 @@ impl<'a> Launch<'a> {
             config,
             ready,
             log,
-            socket,
+            socket_addr: socket,
             port: self.port,
             login: self.login,
             tls: self.tls,
@@ -307,12 +307,12 @@ impl<'a> Launch<'a> {
         line
     }
 
-    fn ready(&self) -> ReadyCheck {
+    fn ready_check(&self) -> ReadyCheck {
         match (&self.ready_text, self.role, &self.tls) {
             (Some(text), ..) => ReadyCheck::LogLine(text.clone()),
-            (None, Role::Memcached, _) => ReadyCheck::MemcachedVersion(self.socket()),
-            (None, _, Some(client)) => ReadyCheck::TlsPing(self.socket(), client.clone()),
-            (None, _, None) => ReadyCheck::Ping(self.socket()),
+            (None, Role::Memcached, _) => ReadyCheck::MemcachedVersion(self.socket_addr()),
+            (None, _, Some(client)) => ReadyCheck::TlsPing(self.socket_addr(), client.clone()),
+            (None, _, None) => ReadyCheck::Ping(self.socket_addr()),
         }
     }
 }
@@ -349,7 +349,7 @@ pub(super) fn spawn_and_wait(
         .stderr(output)
         .spawn()
         .unwrap_or_else(|e| panic!("{command:?}: {e}"));
-    watchdog::watch(child.id());
+    watchdog::kill_on_exit(child.id());
     let outcome = wait::try_until(timeout, || {
         let status = child.try_wait().expect("the state of a child");
         (status.is_some() || ready.is_met(log)).then_some(status)
@@ -361,7 +361,7 @@ pub(super) fn spawn_and_wait(
     let pid = child.id();
     let _ = child.kill();
     let _ = child.wait();
-    watchdog::forget(pid);
+    watchdog::unregister(pid);
     match outcome {
         Some(status) => Ok((child, status)),
         None => Err(Box::new(StartFailure::new(None, read(log)))),

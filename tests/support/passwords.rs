@@ -7,12 +7,12 @@ use cachewright::spec::SecretRef;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Passwords {
     /// If set, every secret has this value instead.
-    pub(crate) all: Option<String>,
+    pub(crate) fixed_value: Option<String>,
 }
 
 impl Passwords {
     pub(crate) fn value(&self, reference: &SecretRef) -> String {
-        self.all.clone().unwrap_or_else(|| format!("secret-of-{reference}"))
+        self.fixed_value.clone().unwrap_or_else(|| format!("secret-of-{reference}"))
     }
 }
 

@@ -18,10 +18,10 @@ use super::servers::Server;
 use super::start_failure::StartFailure;
 
 /// Rejected by every version, in a file and in CONFIG SET: `rdbcompression` only accepts yes and no.
-const GUARD: &str = "rdbcompression ?";
+const INVALID_LAST_LINE: &str = "rdbcompression ?";
 
 /// Rejected by every sentinel, and parsed last even by versions that reorder lines.
-const SENTINEL_GUARD: &str = "sentinel ?";
+const INVALID_SENTINEL_LAST_LINE: &str = "sentinel ?";
 
 /// A probe only takes milliseconds.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -99,24 +99,31 @@ struct Prober<'a> {
     preamble: String,
     preamble_lines: usize,
     /// `--sentinel` when probing a sentinel.conf.
-    mode: Option<&'static str>,
+    mode_flag: Option<&'static str>,
     /// An invalid line that ends every file, so that the server exits instead of starting.
-    guard: &'static str,
+    invalid_last_line: &'static str,
 }
 
 impl<'a> Prober<'a> {
     fn new(server: &'a Server) -> Self {
         assert!(server.engine.is_redis_like(), "{server} reads no redis.conf");
         let dir = TempDir::with_prefix("cachewright-probe-").expect("a temporary directory");
-        Self { server, dir, preamble: String::new(), preamble_lines: 0, mode: None, guard: GUARD }
+        Self {
+            server,
+            dir,
+            preamble: String::new(),
+            preamble_lines: 0,
+            mode_flag: None,
+            invalid_last_line: INVALID_LAST_LINE,
+        }
     }
 
     fn for_sentinel(server: &'a Server, preamble: &[&str]) -> Self {
         Self {
             preamble: preamble.iter().flat_map(|line| [line, "\n"]).collect(),
             preamble_lines: preamble.len(),
-            mode: Some("--sentinel"),
-            guard: SENTINEL_GUARD,
+            mode_flag: Some("--sentinel"),
+            invalid_last_line: INVALID_SENTINEL_LAST_LINE,
             ..Self::new(server)
         }
     }
@@ -128,15 +135,17 @@ impl<'a> Prober<'a> {
             text.push_str(line);
             text.push('\n');
         }
-        text.push_str(self.guard);
+        text.push_str(self.invalid_last_line);
         text.push('\n');
         let path = self.dir.path().join("probe.conf");
         std::fs::write(&path, text).expect("the probe's file");
         let mut command = Command::new(&self.server.binary);
-        let failure = run(command.arg(&path).args(self.mode).current_dir(self.dir.path()));
+        let failure = run(command.arg(&path).args(self.mode_flag).current_dir(self.dir.path()));
         let last = self.preamble_lines + lines.len() + 1;
-        match failure.fatal {
-            Some(fatal) if fatal.line == last && fatal.text == self.guard => ParseResult::Accepted,
+        match failure.config_error {
+            Some(fatal) if fatal.line == last && fatal.text == self.invalid_last_line => {
+                ParseResult::Accepted
+            }
             Some(fatal) if fatal.line <= self.preamble_lines => {
                 panic!("{} refuses line {} of those above: {}", self.server, fatal.line, fatal.message)
             }

@@ -32,7 +32,7 @@ pub(crate) struct RunningServer {
     pub(super) config: Option<PathBuf>,
     pub(super) ready: ReadyCheck,
     pub(super) log: PathBuf,
-    pub(super) socket: SocketAddr,
+    pub(super) socket_addr: SocketAddr,
     pub(super) port: Port,
     pub(super) login: Option<Login>,
     pub(super) tls: Option<TlsClient>,
@@ -49,11 +49,11 @@ impl RunningServer {
     }
 
     pub(crate) fn port(&self) -> u16 {
-        self.socket.port()
+        self.socket_addr.port()
     }
 
-    pub(crate) fn socket(&self) -> SocketAddr {
-        self.socket
+    pub(crate) fn socket_addr(&self) -> SocketAddr {
+        self.socket_addr
     }
 
     /// The directory where it was started.
@@ -78,12 +78,12 @@ impl RunningServer {
 
     /// A new connection, logged in.
     pub(crate) fn connect(&self) -> RedisResult<redis::Connection> {
-        connect(self.socket, self.login.as_ref(), self.tls.as_ref())
+        connect(self.socket_addr, self.login.as_ref(), self.tls.as_ref())
     }
 
     /// A connection over TLS to another of its ports, or as another client, logged in.
     pub(crate) fn connect_tls(&self, port: u16, client: &TlsClient) -> RedisResult<redis::Connection> {
-        connect(SocketAddr::new(self.socket.ip(), port), self.login.as_ref(), Some(client))
+        connect(SocketAddr::new(self.socket_addr.ip(), port), self.login.as_ref(), Some(client))
     }
 
     /// Runs a command on a new connection. Panics with the error of the server if it fails.
@@ -99,13 +99,13 @@ impl RunningServer {
 
     /// Runs a command whose response is a string (INFO, CLUSTER INFO …).
     #[track_caller]
-    pub(crate) fn text(&self, arguments: &[&str]) -> String {
+    pub(crate) fn command_text(&self, arguments: &[&str]) -> String {
         redis::from_redis_value(self.command(arguments)).unwrap_or_else(|e| panic!("{arguments:?}: {e}"))
     }
 
     /// A field of INFO; `None` if it does not exist.
-    pub(crate) fn info(&self, field: &str) -> Option<String> {
-        self.text(&["INFO"])
+    pub(crate) fn info_field(&self, field: &str) -> Option<String> {
+        self.command_text(&["INFO"])
             .lines()
             .find_map(|line| line.strip_prefix(field)?.strip_prefix(':').map(|v| v.trim().to_owned()))
     }
@@ -117,8 +117,8 @@ impl RunningServer {
 
     /// Sends a command to memcached and returns the lines of its response without END, or its only line.
     #[track_caller]
-    pub(crate) fn memcached(&self, line: &str) -> Vec<String> {
-        let stream = TcpStream::connect(self.socket).expect("a connection");
+    pub(crate) fn memcached_command(&self, line: &str) -> Vec<String> {
+        let stream = TcpStream::connect(self.socket_addr).expect("a connection");
         stream.set_read_timeout(Some(wait::TIMEOUT)).expect("a time limit");
         (&stream).write_all(format!("{line}\r\n").as_bytes()).expect("a request");
         let mut reply = Vec::new();
@@ -168,8 +168,8 @@ impl RunningServer {
     pub(crate) fn crash(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-        watchdog::forget(self.child.id());
-        wait::until("the port is free", || std::net::TcpListener::bind(self.socket).is_ok());
+        watchdog::unregister(self.child.id());
+        wait::until("the port is free", || std::net::TcpListener::bind(self.socket_addr).is_ok());
     }
 
     /// Starts it again after it has ended.
@@ -191,7 +191,7 @@ impl RunningServer {
         let child = &mut self.child;
         let status = wait::try_until(wait::TIMEOUT, || child.try_wait().expect("the state of a child"))
             .unwrap_or_else(|| panic!("{} ignores TERM", self.server));
-        watchdog::forget(self.child.id());
+        watchdog::unregister(self.child.id());
         status
     }
 }
@@ -202,7 +202,7 @@ impl Drop for RunningServer {
         // The pid cannot be reused before the process is reaped. After that, `kill` does nothing.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        watchdog::forget(pid);
+        watchdog::unregister(pid);
         if std::thread::panicking() {
             let log = self.log();
             let skipped = log.lines().count().saturating_sub(20);

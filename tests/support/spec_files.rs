@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use cachewright::pipeline::{Compiled, compile};
 use cachewright::render::{Artifact, RenderOptions, render_all};
 use cachewright::report::{self, PrintOptions};
-use cachewright::spec::{Date, ReadText};
+use cachewright::spec::{Date, FileReader};
 
 /// Early enough that no lint level has expired.
 const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
@@ -17,16 +17,16 @@ const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
 pub(crate) struct SpecFiles {
     pub(crate) in_memory: BTreeMap<PathBuf, String>,
     /// The engine and version that replace those in files of the repository.
-    pub(crate) retarget: Option<(&'static str, String)>,
+    pub(crate) engine_and_version: Option<(&'static str, String)>,
 }
 
-impl ReadText for SpecFiles {
+impl FileReader for SpecFiles {
     fn read(&self, path: &Path) -> Result<String, String> {
         if let Some(text) = self.in_memory.get(path) {
             return Ok(text.clone());
         }
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        Ok(match &self.retarget {
+        Ok(match &self.engine_and_version {
             Some((engine, version)) => with_other_version(&text, engine, version),
             None => text,
         })
@@ -46,19 +46,19 @@ impl SpecFiles {
     #[track_caller]
     pub(crate) fn render(&self, path: &Path) -> Vec<Artifact> {
         let compiled = self.compile(path);
-        let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
+        let model = compiled.checked_model().unwrap_or_else(|| panic!("{}", format_diagnostics(&compiled)));
         render_all(&model, &RenderOptions::default()).unwrap()
     }
 
     /// Adds an in-memory file.
-    pub(crate) fn with(mut self, path: &Path, text: String) -> Self {
+    pub(crate) fn with_file(mut self, path: &Path, text: String) -> Self {
         self.in_memory.insert(path.to_owned(), text);
         self
     }
 }
 
 /// The findings in readable form.
-pub(crate) fn findings(compiled: &Compiled) -> String {
+pub(crate) fn format_diagnostics(compiled: &Compiled) -> String {
     report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
 }
 

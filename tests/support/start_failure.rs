@@ -8,13 +8,13 @@ pub(crate) struct StartFailure {
     /// The exit status of the process; `None` if it was killed at the timeout.
     pub(crate) status: Option<ExitStatus>,
     /// The configuration error, if it was one.
-    pub(crate) fatal: Option<ConfigError>,
+    pub(crate) config_error: Option<ConfigError>,
     pub(crate) output: String,
 }
 
 impl StartFailure {
     pub(crate) fn new(status: Option<ExitStatus>, output: String) -> Self {
-        Self { status, fatal: ConfigError::find(&output), output }
+        Self { status, config_error: ConfigError::find(&output), output }
     }
 
     /// Whether it was killed by a signal or printed a crash report.
@@ -26,7 +26,7 @@ impl StartFailure {
 
     /// The server's own reason, in one line.
     pub(crate) fn reason(&self) -> String {
-        if let Some(fatal) = &self.fatal {
+        if let Some(fatal) = &self.config_error {
             return format!("line {}: {}", fatal.line, fatal.message);
         }
         let last = self.output.lines().rev().find(|l| !l.trim().is_empty()).unwrap_or("(no output)");

@@ -75,7 +75,7 @@ impl Certificates {
     }
 
     /// The same key, with a password.
-    pub(crate) fn protected_key(&self, password: &str) -> String {
+    pub(crate) fn encrypted_key(&self, password: &str) -> String {
         let (plain, protected) = (self.key(), self.path("protected-key.pem"));
         if Path::new(&protected).exists()
             && std::fs::read(self.path("password")).is_ok_and(|old| old == password.as_bytes())
@@ -99,12 +99,15 @@ impl Certificates {
     pub(crate) fn client_with_cert_from(&self, other: &Self) -> TlsClient {
         let identity = ClientTlsConfig { client_cert: bytes(&other.cert()), client_key: bytes(&other.key()) };
         TlsClient {
-            certificates: TlsCertificates { client_tls: Some(identity), ..self.anonymous().certificates },
+            certificates: TlsCertificates {
+                client_tls: Some(identity),
+                ..self.client_without_cert().certificates
+            },
         }
     }
 
     /// A client that trusts the CA and has no certificate.
-    pub(crate) fn anonymous(&self) -> TlsClient {
+    pub(crate) fn client_without_cert(&self) -> TlsClient {
         let root_cert = Some(bytes(&self.ca_cert()));
         TlsClient { certificates: TlsCertificates { client_tls: None, root_cert } }
     }

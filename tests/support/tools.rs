@@ -24,7 +24,7 @@ pub(crate) fn python() -> Command {
 
 /// Runs a command that must succeed, and returns its standard output.
 #[track_caller]
-pub(crate) fn succeed(command: &mut Command) -> String {
+pub(crate) fn run_successfully(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     assert!(output.status.success(), "{command:?}\n{out}\n{err}");

@@ -37,12 +37,12 @@ static SHELL: LazyLock<Mutex<(Child, ChildStdin)>> = LazyLock::new(|| {
 });
 
 /// Kills the process when this one ends.
-pub(crate) fn watch(pid: u32) {
+pub(crate) fn kill_on_exit(pid: u32) {
     send(&format!("+{pid}\n"));
 }
 
 /// Removes a process from the list: it has ended, and its pid can be reused.
-pub(crate) fn forget(pid: u32) {
+pub(crate) fn unregister(pid: u32) {
     send(&format!("-{pid}\n"));
 }
 

@@ -1,6 +1,6 @@
 //! Detects a nearly full primary whose eviction policy cannot free memory.
 
-use super::{megabytes, rule};
+use super::{ceil_megabytes, rule};
 use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
 
@@ -12,33 +12,33 @@ const NEARLY_FULL: f64 = 0.8;
 const HEADROOM: f64 = 1.5;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (used, limit) = node.memory()?;
+    let (used, limit) = node.used_and_max_memory()?;
     if node.role() != LiveRole::Primary || used < NEARLY_FULL * limit || node.can_evict() {
         return None;
     }
     let title = format!(
         "{:.0}% of `maxmemory` is in use, and {} cannot make room: writes fail when it is full",
         100.0 * used / limit,
-        node.policy()
+        node.eviction_policy()
     );
     let declared = node
-        .declared
+        .spec_node
         .and_then(|declared| declared.setting("maxmemory-policy"))
         .map(|policy| policy.value.to_string());
-    Some(if let Some(policy) = declared.filter(|policy| policy != node.policy()) {
-        node.diagnostic_at(RULE, "maxmemory-policy", title)
+    Some(if let Some(policy) = declared.filter(|policy| policy != node.eviction_policy()) {
+        node.diagnostic_at_setting(RULE, "maxmemory-policy", title)
             .help(format!("the spec says {policy}: `cachewright drift` shows how to get there"))
     } else if node.is_cache() {
-        node.diagnostic_at(RULE, "maxmemory-policy", title).suggest(
+        node.diagnostic_at_setting(RULE, "maxmemory-policy", title).suggest(
             "let this cache evict any key",
             "maxmemory-policy",
             "allkeys-lru",
         )
     } else {
-        node.diagnostic_at(RULE, "maxmemory", title).suggest(
+        node.diagnostic_at_setting(RULE, "maxmemory", title).suggest(
             "raise the limit if the hosts have the memory",
             "maxmemory",
-            format!("{}mb", megabytes(HEADROOM * used)),
+            format!("{}mb", ceil_megabytes(HEADROOM * used)),
         )
     })
 }

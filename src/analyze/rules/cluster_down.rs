@@ -16,13 +16,16 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         ("ok", 0) => return None,
         ("ok", _) => format!("{unserved_slots} slots have no working primary, so their keys are unavailable"),
         (_, 0) => "the cluster is down and refuses commands".to_owned(),
-        _ => format!("the cluster is down and refuses commands: {unserved_slots} slots have no working primary"),
+        _ => format!(
+            "the cluster is down and refuses commands: {unserved_slots} slots have no working primary"
+        ),
     };
     let nodes =
         node.server()?.cluster_nodes.iter().flatten().filter_map(|text| cluster_nodes(text)).flatten();
     let failed = nodes.filter(|other| other.has_flag("fail") || other.has_flag("fail?"));
     let mut failed: Vec<String> = failed.map(|other| format!("{}:{}", other.host, other.port)).collect();
     failed.sort();
-    let help_prefix = if failed.is_empty() { String::new() } else { format!("bring back {}; ", failed.join(", ")) };
+    let help_prefix =
+        if failed.is_empty() { String::new() } else { format!("bring back {}; ", failed.join(", ")) };
     Some(node.diagnostic(RULE, title).help(help_prefix + "see `cachewright explain CLUSTERDOWN`"))
 }

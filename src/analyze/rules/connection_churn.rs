@@ -2,7 +2,7 @@
 
 use super::rule;
 use crate::analyze::MeasuredNode;
-use crate::analyze::node::operations;
+use crate::analyze::node::commands_processed;
 use crate::diagnostic::Diagnostic;
 
 rule!("connection-churn", group: Tuning, level: Info, category: "connections");
@@ -13,8 +13,9 @@ const MIN_CONNECTIONS_PER_SECOND: f64 = 50.0;
 const POOLED_COMMANDS_PER_CONNECTION: f64 = 20.0;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let opened = node.rate("total_connections_received").or(node.rate("total_connections"))?;
-    let commands = node.counter_delta(operations)? / node.elapsed_seconds();
+    let opened =
+        node.rate_per_second("total_connections_received").or(node.rate_per_second("total_connections"))?;
+    let commands = node.counter_delta(commands_processed)? / node.elapsed_seconds();
     (opened >= MIN_CONNECTIONS_PER_SECOND && commands < POOLED_COMMANDS_PER_CONNECTION * opened).then(|| {
         let title =
             format!("clients open {opened:.0} connections per second, which costs more than their commands");

@@ -1,6 +1,6 @@
 //! Detects a memcached that evicts most items before anyone reads them.
 
-use super::{megabytes, rule};
+use super::{ceil_megabytes, rule};
 use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
@@ -13,11 +13,11 @@ const MAX_UNREAD_FRACTION: f64 = 0.5;
 const GROWTH: f64 = 1.5;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (evicted, unread) = (node.number("evictions")?, node.number("evicted_unfetched")?);
-    let new_limit = megabytes(GROWTH * node.number("limit_maxbytes")?);
+    let (evicted, unread) = (node.info_number("evictions")?, node.info_number("evicted_unfetched")?);
+    let new_limit = ceil_megabytes(GROWTH * node.info_number("limit_maxbytes")?);
     (evicted >= MIN_EVICTIONS && unread > MAX_UNREAD_FRACTION * evicted).then(|| {
         let title = format!("{:.0}% of the evicted items were never read", 100.0 * unread / evicted);
         let help = "stop caching what is not read again, or add memory if the hosts have it";
-        node.diagnostic_at(RULE, "memory-limit", title).suggest(help, "memory-limit", new_limit)
+        node.diagnostic_at_setting(RULE, "memory-limit", title).suggest(help, "memory-limit", new_limit)
     })
 }

@@ -12,7 +12,7 @@ const MIN_RATIO: f64 = 1.5;
 const MIN_WASTED_BYTES: f64 = 100.0 * MB;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (resident, used) = (node.number("used_memory_rss")?, node.number("used_memory")?);
+    let (resident, used) = (node.info_number("used_memory_rss")?, node.info_number("used_memory")?);
     if resident < MIN_RATIO * used
         || resident - used < MIN_WASTED_BYTES
         || node.setting("activedefrag") == Some("yes")
@@ -22,5 +22,5 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let title = format!("the process holds {} for {} of data", format_bytes(resident), format_bytes(used));
     // INFO does not show whether a build supports defragmentation, and one that does not fails to start with it.
     let help = "try `CONFIG SET activedefrag yes`; only if the server accepts it, make it permanent";
-    Some(node.diagnostic_at(RULE, "activedefrag", title).suggest(help, "activedefrag", true))
+    Some(node.diagnostic_at_setting(RULE, "activedefrag", title).suggest(help, "activedefrag", true))
 }

@@ -2,7 +2,7 @@
 
 use super::rule;
 use crate::analyze::MeasuredNode;
-use crate::analyze::node::operations;
+use crate::analyze::node::commands_processed;
 use crate::diagnostic::Diagnostic;
 
 rule!("hot-keys", group: Tuning, level: Info, category: "keys");
@@ -18,20 +18,21 @@ const HOT_MEDIAN_MULTIPLE: f64 = 4.0;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "keep it in the application's memory for a moment, or read it from replicas";
-    let is_busy = node.counter_delta(operations).is_some_and(|commands| commands >= MIN_COMMANDS);
+    let is_busy = node.counter_delta(commands_processed).is_some_and(|commands| commands >= MIN_COMMANDS);
     if let Some((name, share)) =
         node.hot_keys.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
     {
         let title = format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share);
         return Some(node.diagnostic(RULE, title).help(help));
     }
-    let mut keys: Vec<_> = node.sampled_keys().iter().filter(|_| node.policy().ends_with("lfu")).collect();
-    keys.sort_by(|a, b| a.usage.total_cmp(&b.usage));
-    let (hottest, median) = (keys.last()?, keys[(keys.len() - 1) / 2].usage);
-    (hottest.usage >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {
+    let mut keys: Vec<_> =
+        node.sampled_keys().iter().filter(|_| node.eviction_policy().ends_with("lfu")).collect();
+    keys.sort_by(|a, b| a.idle_time_or_frequency.total_cmp(&b.idle_time_or_frequency));
+    let (hottest, median) = (keys.last()?, keys[(keys.len() - 1) / 2].idle_time_or_frequency);
+    (hottest.idle_time_or_frequency >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {
         let title = format!(
             "`{}` is used far more than other keys: its LFU counter is {}, the median {median}",
-            hottest.name, hottest.usage
+            hottest.name, hottest.idle_time_or_frequency
         );
         node.diagnostic(RULE, title).help(help)
     })

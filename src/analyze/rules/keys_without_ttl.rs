@@ -11,8 +11,8 @@ const MIN_KEYS: f64 = 1000.0;
 const EXPECTED_TTL_FRACTION: f64 = 0.75;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (keys, expiring) = node.key_counts();
-    let is_cache = node.is_cache() || node.policy().starts_with("allkeys");
+    let (keys, expiring) = node.total_and_expiring_keys();
+    let is_cache = node.is_cache() || node.eviction_policy().starts_with("allkeys");
     (node.role() == LiveRole::Primary
         && is_cache
         && keys >= MIN_KEYS

@@ -69,6 +69,6 @@ pub(crate) fn is_problem(rule: &Rule, level: Level) -> bool {
 
 /// Rounds up to whole megabytes.
 #[allow(clippy::cast_possible_truncation, reason = "the value is rounded, and the cast saturates")]
-fn megabytes(bytes: f64) -> i128 {
+fn ceil_megabytes(bytes: f64) -> i128 {
     (bytes / MB).ceil() as i128
 }

@@ -8,11 +8,11 @@ use crate::live::NodeState;
 rule!("no-quorum", group: Health, level: Warning, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let NodeState::Sentinel(state) = &node.last.state else { return None };
+    let NodeState::Sentinel(state) = &node.last_reading.state else { return None };
     let (name, _) = state
         .peers
         .iter()
-        .find(|(_, peers)| peers.quorum.as_ref().is_err_and(|reason| reason.has_code("NOQUORUM")))?;
+        .find(|(_, peers)| peers.quorum_check.as_ref().is_err_and(|reason| reason.has_code("NOQUORUM")))?;
     let title =
         format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover");
     let help = "start the missing sentinels, or repair the network between them";

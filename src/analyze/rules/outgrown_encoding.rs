@@ -7,7 +7,7 @@ use crate::diagnostic::Diagnostic;
 rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
 
 /// Size relative to the largest compact key. Larger keys would not fit a doubled limit either.
-const JUST_OUTGROWN: std::ops::Range<f64> = 2.0..16.0;
+const OUTGROWN_SIZE_RATIO: std::ops::Range<f64> = 2.0..16.0;
 const MIN_KEYS: usize = 10;
 /// With more compact keys than this for each outgrown key, the outgrown keys are outliers and are not reported.
 const MAX_COMPACT_PER_OUTGROWN: usize = 20;
@@ -29,7 +29,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         let compact = || sizes(["listpack", "ziplist"]);
         let largest = compact().reduce(f64::max)?;
         let outgrown = sizes(["hashtable", "skiplist"])
-            .filter(|bytes| JUST_OUTGROWN.contains(&(bytes / largest)))
+            .filter(|bytes| OUTGROWN_SIZE_RATIO.contains(&(bytes / largest)))
             .count();
         let names = [old_name.replace("ziplist", "listpack"), old_name.to_owned()];
         let (name, limit) =
@@ -43,7 +43,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
                  and take at least twice the memory; {} may follow",
                     compact().count()
                 );
-                node.diagnostic_at(RULE, name, title).suggest(
+                node.diagnostic_at_setting(RULE, name, title).suggest(
                     format!("if they have more than {limit} elements, raise the limit"),
                     name,
                     i128::from(2 * limit),

@@ -8,7 +8,7 @@ use crate::live::NodeState;
 rule!("primary-down", group: Health, level: Error, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let NodeState::Sentinel(state) = &node.last.state else { return None };
+    let NodeState::Sentinel(state) = &node.last_reading.state else { return None };
     let mut monitored = state.monitored.iter().flatten();
     let (name, fields) =
         monitored.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;

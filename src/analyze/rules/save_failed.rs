@@ -12,7 +12,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         ("rdb_last_bgsave_status", "snapshot"),
         ("aof_last_bgrewrite_status", "rewrite of its append-only file"),
     ];
-    let (_, operation) = statuses.iter().find(|(field, _)| node.field_is(field, "err"))?;
+    let (_, operation) = statuses.iter().find(|(field, _)| node.info_field_is(field, "err"))?;
     let title = format!("the last {operation} failed: a restart can lose data");
     let help = "do not restart it; check its log, and the free space and permissions of its data directory";
     Some(node.diagnostic(RULE, title).help(help))

@@ -8,11 +8,14 @@ rule!("several-primaries", group: Health, level: Error, category: "availability"
 
 fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
     let primaries = peers.iter().filter(|peer| peer.role() == LiveRole::Primary).count();
-    (node.role() == LiveRole::Primary && primaries > 1 && node.deployment()?.primaries() == 1).then(|| {
-        let title =
-            format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
-        let help =
-            "send clients to the one that the sentinels name or the replicas follow; back up the others";
-        node.diagnostic(RULE, title).help(help)
-    })
+    (node.role() == LiveRole::Primary && primaries > 1 && node.deployment()?.primary_count() == 1).then(
+        || {
+            let title = format!(
+                "{primaries} nodes act as the primary: the writes to all but one of them will be lost"
+            );
+            let help =
+                "send clients to the one that the sentinels name or the replicas follow; back up the others";
+            node.diagnostic(RULE, title).help(help)
+        },
+    )
 }

@@ -16,7 +16,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     // Operators and replicas send these, not applications.
     const ADMIN_COMMANDS: [&str; 9] =
         ["bgrewriteaof", "bgsave", "cluster", "config", "info", "migrate", "psync", "save", "sync"];
-    let commands = node.fields().filter_map(|(name, line)| {
+    let commands = node.info_fields().filter_map(|(name, line)| {
         let (name, calls, time) =
             (name.strip_prefix("cmdstat_")?, subfield::<f64>(line, "calls")?, subfield::<f64>(line, "usec")?);
         let is_slow = calls >= MIN_CALLS

@@ -1,6 +1,6 @@
 //! Detects a primary whose peak memory use is far below `maxmemory`.
 
-use super::{MB, megabytes, rule};
+use super::{MB, ceil_megabytes, rule};
 use crate::analyze::{LiveRole, MeasuredNode, format_bytes};
 use crate::diagnostic::Diagnostic;
 
@@ -16,8 +16,11 @@ const HEADROOM: f64 = 2.0;
 const MIN_SUGGESTION: f64 = 256.0 * MB;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (peak, days, (_, limit)) =
-        (node.number("used_memory_peak")?, node.number("uptime_in_days")?, node.memory()?);
+    let (peak, days, (_, limit)) = (
+        node.info_number("used_memory_peak")?,
+        node.info_number("uptime_in_days")?,
+        node.used_and_max_memory()?,
+    );
     (node.role() == LiveRole::Primary
         && days >= MIN_UPTIME_DAYS
         && limit >= MIN_LIMIT
@@ -27,10 +30,10 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
                 format!("in {days} days, it used at most {} of {}", format_bytes(peak), format_bytes(limit));
             let help =
                 "lower the limit, unless you expect growth or another node with this setting needs more";
-            node.diagnostic_at(RULE, "maxmemory", title).suggest(
+            node.diagnostic_at_setting(RULE, "maxmemory", title).suggest(
                 help,
                 "maxmemory",
-                format!("{}mb", megabytes((HEADROOM * peak).max(MIN_SUGGESTION))),
+                format!("{}mb", ceil_megabytes((HEADROOM * peak).max(MIN_SUGGESTION))),
             )
         })
 }

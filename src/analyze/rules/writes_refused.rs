@@ -6,7 +6,7 @@ use crate::analyze::{LiveRole, MeasuredNode};
 use crate::change::refused_writes;
 use crate::diagnostic::Diagnostic;
 use crate::live::Reading;
-use crate::servers::errors::see_page;
+use crate::servers::errors::explain_hint;
 
 rule!("writes-refused", group: Health, level: Error, category: "availability");
 
@@ -14,18 +14,22 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (error, reason, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
         // Memory can be just below the limit between two refused writes.
         let errors = |reading: &Reading| {
-            reading.state.fields()?.get("errorstat_OOM").map_or(Some(0.0), |line| subfield(line, "count"))
+            reading
+                .state
+                .info_fields()?
+                .get("errorstat_OOM")
+                .map_or(Some(0.0), |line| subfield(line, "count"))
         };
-        let (used, limit) = node.memory()?;
+        let (used, limit) = node.used_and_max_memory()?;
         let is_stuck = used > limit
-            && node.key_counts().1 < 1.0
+            && node.total_and_expiring_keys().1 < 1.0
             && !node.can_evict()
             && node.role() == LiveRole::Primary;
         (is_stuck || node.counter_delta(errors)? > 0.0).then(|| {
-            let reason = format!("memory is full, and {} finds nothing to evict", node.policy());
+            let reason = format!("memory is full, and {} finds nothing to evict", node.eviction_policy());
             ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
         })
     })?;
     let title = format!("writes fail with {error}: {reason}");
-    Some(node.diagnostic(RULE, title).help(fix + &see_page(error)))
+    Some(node.diagnostic(RULE, title).help(fix + &explain_hint(error)))
 }

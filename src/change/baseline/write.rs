@@ -65,8 +65,10 @@ impl Baseline {
         }
         let checked_nodes: BTreeSet<String> =
             reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
-        let unchecked_nodes: BTreeSet<String> =
-            AnyNode::all(model).map(|node| node.name()).filter(|name| !checked_nodes.contains(name)).collect();
+        let unchecked_nodes: BTreeSet<String> = AnyNode::all(model)
+            .map(|node| node.name())
+            .filter(|name| !checked_nodes.contains(name))
+            .collect();
         for entry in previous.iter().flat_map(|previous| &previous.entries) {
             for (node, span) in entry.nodes.iter().filter(|(node, _)| unchecked_nodes.contains(node)) {
                 add(node.clone(), BaselineEntry { nodes: Vec::new(), span: *span, ..entry.clone() });

@@ -11,19 +11,19 @@ use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// A deployment, and the node unless the file is for the whole deployment.
 type FileOwner<'m> = (String, Option<&'m NodeId>);
-/// Units are stored under [`UNIT`], because their real names change with the port.
+/// Units are stored under [`SYSTEMD_UNIT`], because their real names change with the port.
 type FilesByName<'m> = BTreeMap<&'m str, &'m Artifact>;
 
 /// More changed lines than this do not fit into a row of the report.
 const MAX_QUOTED_LINES: usize = 2;
-const UNIT: &str = "systemd unit";
+const SYSTEMD_UNIT: &str = "systemd unit";
 const SYSCTL: &str = "sysctl.conf";
 
 pub(super) fn by_node(files: &[Artifact]) -> BTreeMap<FileOwner<'_>, FilesByName<'_>> {
     let mut all = BTreeMap::<FileOwner<'_>, FilesByName<'_>>::new();
     for file in files.iter().filter(|file| !file.deployment.is_empty()) {
         let name = file.path.rsplit('/').next().unwrap_or_default();
-        let name = if name.ends_with(".service") { UNIT } else { name };
+        let name = if name.ends_with(".service") { SYSTEMD_UNIT } else { name };
         all.entry((file.deployment.clone(), file.node.as_ref())).or_default().insert(name, file);
     }
     // Kernel settings of hosts are compared for each node.
@@ -42,7 +42,12 @@ pub(super) fn for_node<'m>(
 }
 
 /// Adds the file differences that `changes` does not cover yet, and the list of changed files.
-pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target, changes: &mut Vec<Change>) {
+pub(super) fn add_file_changes(
+    old: &FilesByName<'_>,
+    new: &FilesByName<'_>,
+    target: &Target,
+    changes: &mut Vec<Change>,
+) {
     for (name, file) in new {
         let Some(old_file) = old.get(name).filter(|old_file| old_file.bytes != file.bytes) else { continue };
         let line_change = || {
@@ -59,7 +64,7 @@ pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target,
                 let action = Action::Manual("install it, then run `sysctl --system`".to_owned());
                 changes.extend(changed.map(|change| change.action(action)));
             }
-            UNIT => changes.extend(line_change()),
+            SYSTEMD_UNIT => changes.extend(line_change()),
             "redis.conf" | "valkey.conf" | "sentinel.conf" => {
                 let found = changed_directives(&old_file.bytes, &file.bytes, target, changes);
                 changes.extend(found);

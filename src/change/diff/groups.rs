@@ -11,7 +11,9 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     for deployment in &new.deployments {
         let name = &deployment.name.value;
         let Some(previous) = old.deployments.iter().find(|other| other.name.value == *name) else { continue };
-        let found = topology_change(previous, deployment).into_iter().chain(slots(previous, deployment));
+        let found = topology_change(previous, deployment)
+            .into_iter()
+            .chain(slot_assignment_change(previous, deployment));
         changes.extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
     }
     changes
@@ -35,7 +37,7 @@ fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Cha
     )
 }
 
-fn slots(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+fn slot_assignment_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
     let (old_owners, new_owners) = (slot_owners(previous), slot_owners(deployment));
     let moved = old_owners
         .iter()

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::diagnostic::Span;
-use crate::model::{AnyNode, Model, Node, SentinelSet, User, Watch};
+use crate::model::{AnyNode, Model, Monitor, Node, SentinelSet, User};
 use crate::servers::catalog::memcached::option;
 use crate::servers::catalog::sentinel::directive;
 use crate::spec::SecretRef;
@@ -12,7 +12,7 @@ use crate::spec::SecretRef;
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use crate::change::users::OTHER_PASSWORD;
 
-pub(super) fn add(
+pub(super) fn add_unreported_changes(
     old: &Model,
     new: &Model,
     old_node: &AnyNode<'_>,
@@ -21,14 +21,16 @@ pub(super) fn add(
 ) {
     match (old_node, new_node) {
         (AnyNode::Server(before, _), AnyNode::Server(deployment, _)) => {
-            passwords(&before.users, &deployment.users, changes);
+            compare_password_references(&before.users, &deployment.users, changes);
         }
         (AnyNode::Sentinel(before, _), AnyNode::Sentinel(sentinel_set, _)) => {
-            passwords(&before.users, &sentinel_set.users, changes);
-            for (deployment, _, monitor) in new.watches(sentinel_set) {
-                let same = old.watches(before).find(|(other, ..)| other.name.value == deployment.name.value);
+            compare_password_references(&before.users, &sentinel_set.users, changes);
+            for (deployment, _, monitor) in new.monitored_deployments(sentinel_set) {
+                let same = old
+                    .monitored_deployments(before)
+                    .find(|(other, ..)| other.name.value == deployment.name.value);
                 if let Some((.., old_monitor)) = same {
-                    credentials((before, old_monitor), (sentinel_set, monitor), changes);
+                    compare_sentinel_credentials((before, old_monitor), (sentinel_set, monitor), changes);
                 }
             }
         }
@@ -38,7 +40,7 @@ pub(super) fn add(
                 let facts = option(name).and_then(|option| option.at(version));
                 facts.is_none_or(|facts| facts.stat.is_none())
             };
-            options(before, node, &is_hidden, changes);
+            compare_unreported_options(before, node, &is_hidden, changes);
         }
         _ => {}
     }
@@ -46,7 +48,7 @@ pub(super) fn add(
 
 /// Replaces changes of password hashes with changes of their references, which are more readable. The commands are
 /// kept.
-fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
+fn compare_password_references(old: &[User], new: &[User], changes: &mut Vec<Change>) {
     let names = |user: &User| -> BTreeSet<String> {
         user.passwords
             .iter()
@@ -74,9 +76,7 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
         let commands = hashes.iter().chain(changes.iter().filter(|change| is_for_user(change)));
         let commands: Vec<ServerCommand> = commands
             .filter_map(|change| match &change.action {
-                Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) => {
-                    Some(commands.clone())
-                }
+                Some(Action::Commands(commands) | Action::Risky { commands, .. }) => Some(commands.clone()),
                 _ => None,
             })
             .flatten()
@@ -86,7 +86,7 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             Action::Commands(commands)
         } else {
             let risk = "new logins with an old password fail; connections stay open".to_owned();
-            Action::AfterCheck { risk, user: None, commands }
+            Action::Risky { risk, user: None, commands }
         };
         let to_value = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
             names if names.is_empty() => ComparedValue::Absent,
@@ -103,9 +103,9 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
 }
 
 /// Compares the credentials with which sentinels log in to a deployment.
-fn credentials(
-    (old_set, old): (&SentinelSet, &Watch),
-    (sentinel_set, monitor): (&SentinelSet, &Watch),
+fn compare_sentinel_credentials(
+    (old_set, old): (&SentinelSet, &Monitor),
+    (sentinel_set, monitor): (&SentinelSet, &Monitor),
     changes: &mut Vec<Change>,
 ) {
     let (before, after) = (auth_options(old_set, old), auth_options(sentinel_set, monitor));
@@ -135,7 +135,7 @@ fn credentials(
         };
         let risk = "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords until \
                     all sentinels use the new one";
-        let action = Action::AfterCheck { risk: risk.to_owned(), user: None, commands: vec![command] };
+        let action = Action::Risky { risk: risk.to_owned(), user: None, commands: vec![command] };
         changes.push(change.action(action).with_span(option.map(|option| option.span)));
     }
 }
@@ -147,7 +147,7 @@ struct AuthOption {
 }
 
 /// The effective `auth-user` and `auth-pass`. The deployment's settings override the sentinel set's `auth`.
-fn auth_options(sentinel_set: &SentinelSet, monitor: &Watch) -> BTreeMap<&'static str, AuthOption> {
+fn auth_options(sentinel_set: &SentinelSet, monitor: &Monitor) -> BTreeMap<&'static str, AuthOption> {
     let mut all = BTreeMap::new();
     if let Some(login) = &sentinel_set.auth {
         if let Some(user) = &login.user {
@@ -158,8 +158,8 @@ fn auth_options(sentinel_set: &SentinelSet, monitor: &Watch) -> BTreeMap<&'stati
         all.insert("auth-pass", AuthOption { text, secret: Some(secret.value.clone()), span: secret.span });
     }
     for setting in monitor.settings.list() {
-        let facts =
-            directive(sentinel_set.target, &setting.name).and_then(|directive| directive.at(sentinel_set.target.versions.last));
+        let facts = directive(sentinel_set.target, &setting.name)
+            .and_then(|directive| directive.at(sentinel_set.target.versions.last));
         let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
         if !["auth-user", "auth-pass"].contains(&option) {
             continue;
@@ -168,14 +168,19 @@ fn auth_options(sentinel_set: &SentinelSet, monitor: &Watch) -> BTreeMap<&'stati
         let text = secret.as_ref().map_or_else(|| setting.value.to_string(), ToString::to_string);
         all.insert(
             option,
-            AuthOption { text, secret, span: setting.origin.span().unwrap_or(monitor.set.span) },
+            AuthOption { text, secret, span: setting.origin.span().unwrap_or(monitor.sentinel_set.span) },
         );
     }
     all
 }
 
 /// Options of memcached that it does not report.
-fn options(old: &Node, new: &Node, is_hidden: &dyn Fn(&str) -> bool, changes: &mut Vec<Change>) {
+fn compare_unreported_options(
+    old: &Node,
+    new: &Node,
+    is_hidden: &dyn Fn(&str) -> bool,
+    changes: &mut Vec<Change>,
+) {
     let hidden_options = |node: &Node| -> BTreeMap<String, (String, Option<Span>)> {
         let hidden = node.overrides.list().filter(|option| is_hidden(&option.name));
         hidden.map(|option| (option.name.clone(), (option.value.to_string(), option.origin.span()))).collect()

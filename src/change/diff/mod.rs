@@ -16,7 +16,7 @@ use crate::servers::catalog::Target;
 use crate::spec::SecretRef;
 
 use super::expected::expected;
-use super::group::watch;
+use super::group::monitor;
 use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::{NodeReport, compare_node, plan};
@@ -47,7 +47,7 @@ pub struct UpgradeDiagnostics {
     /// What reports must redact.
     pub secrets: Vec<Span>,
     /// Whether `upgrade --write` fixes them.
-    pub is_fixed: bool,
+    pub is_auto_fixable: bool,
 }
 
 #[derive(Debug)]
@@ -63,17 +63,17 @@ pub struct DiffSummary {
     /// Errors that `check` finds only in the new spec.
     pub errors: usize,
     /// Nodes that only need commands.
-    pub live: usize,
+    pub changed_at_runtime: usize,
     /// Nodes that only get new files, and keep running as they are.
-    pub files: usize,
+    pub files_only: usize,
     /// Nodes that need a restart.
     pub restarted: usize,
     /// Nodes whose new version cannot load their data.
-    pub migrated: usize,
+    pub needs_migration: usize,
     pub added: usize,
     pub removed: usize,
     /// Slots of clusters that move to another shard.
-    pub slots: usize,
+    pub moved_slots: usize,
 }
 
 impl Diff<'_> {
@@ -84,8 +84,7 @@ impl Diff<'_> {
     pub fn summary(&self) -> DiffSummary {
         let mut summary = DiffSummary::default();
         let cannot_load = |change: &Change| {
-            change.subject == Subject::Version
-                && matches!(change.action, Some(super::Action::AfterCheck { .. }))
+            change.subject == Subject::Version && matches!(change.action, Some(super::Action::Risky { .. }))
         };
         for node in &self.nodes {
             let count = match node.changes.as_slice() {
@@ -93,10 +92,12 @@ impl Diff<'_> {
                 [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => {
                     &mut summary.removed
                 }
-                changes if changes.iter().any(cannot_load) => &mut summary.migrated,
+                changes if changes.iter().any(cannot_load) => &mut summary.needs_migration,
                 changes if changes.iter().any(Change::needs_restart) => &mut summary.restarted,
-                changes if changes.iter().any(|change| change.action.is_some()) => &mut summary.live,
-                _ => &mut summary.files,
+                changes if changes.iter().any(|change| change.action.is_some()) => {
+                    &mut summary.changed_at_runtime
+                }
+                _ => &mut summary.files_only,
             };
             *count += 1;
         }
@@ -106,7 +107,7 @@ impl Diff<'_> {
             Subject::Slots(count) => count.parse::<usize>().ok(),
             _ => None,
         });
-        summary.slots = slots.sum();
+        summary.moved_slots = slots.sum();
         summary
     }
 }
@@ -116,7 +117,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
     let secrets = SecretCache::new(&NamesAsSecrets);
     let pairs = nodes::NodePairs::new(old.model, new.model);
     let states = pairs
-        .kept
+        .matched
         .iter()
         .map(|(old_node, new_node)| (*new_node, expected(old.model, old_node, new_node, &secrets)));
     let states: Vec<(AnyNode<'m>, NodeState)> = states.collect();
@@ -126,10 +127,10 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         accepted: Vec::new(),
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(report).collect();
-    watch::compare(new.model, &states, &mut reports);
+    monitor::compare(new.model, &states, &mut reports);
     let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
     let mut diff = Diff::default();
-    for (((old_node, new_node), (_, state)), report) in pairs.kept.iter().zip(&states).zip(reports) {
+    for (((old_node, new_node), (_, state)), report) in pairs.matched.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
         // Failovers and other expected changes are not caused by the edit.
         changes.retain(|change| {
@@ -139,7 +140,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         let mut changes: Vec<Change> = changes
             .into_iter()
             .map(|change| match upgrade {
-                Some(_) if upgrade::is_default(&change) => {
+                Some(_) if upgrade::is_default_change(&change) => {
                     upgrade::default_change(change, old_node, new_node)
                 }
                 Some(_) if upgrade::has_same_rules(&change, old_node, new_node) => {
@@ -152,9 +153,9 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
             changes.push(upgrade);
             changes.extend(upgrade::permission_changes(old_node, new_node));
         }
-        changes.extend(nodes::renamed(old_node, new_node));
-        hidden::add(old.model, new.model, old_node, new_node, &mut changes);
-        files::add(
+        changes.extend(nodes::rename_change(old_node, new_node));
+        hidden::add_unreported_changes(old.model, new.model, old_node, new_node, &mut changes);
+        files::add_file_changes(
             &files::for_node(&old_files, old_node),
             &files::for_node(&new_files, new_node),
             target(new_node),
@@ -194,7 +195,7 @@ fn target<'m>(node: &AnyNode<'m>) -> &'m Target {
 /// Settings that move a server to another address.
 const PORT_SETTINGS: [&str; 2] = ["port", "tls-port"];
 /// Settings that all servers of a deployment must change together.
-const LINK_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
+const INTER_NODE_TLS_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
 
 /// How replicas log in to their primary.
 const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
@@ -207,7 +208,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
     match &change.subject {
         // The default directory depends on the engine, so the user may not know that it changes.
         Subject::Setting(name) if name == "dir" && matches!(new_node, AnyNode::Server(..)) => {
-            change.action = Some(Action::restart_after_check(
+            change.action = Some(Action::risky_restart(
                 "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
                  one with `data-dir`",
             ));
@@ -219,16 +220,16 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
             change.action = Some(if was_closed {
                 Action::Restart
             } else {
-                Action::restart_after_check(
+                Action::risky_restart(
                     "clients, replicas and sentinels that use the old port can no longer connect; follow \"Changing \
                          addresses or ports\" in docs/rollout.md",
                 )
             });
         }
-        Subject::Setting(name) if LINK_SETTINGS.contains(&name.as_str()) => {
+        Subject::Setting(name) if INTER_NODE_TLS_SETTINGS.contains(&name.as_str()) => {
             let risk =
                 "links break until all servers have changed; follow \"Moving to TLS\" in docs/rollout.md";
-            change.action = Some(Action::restart_after_check(risk));
+            change.action = Some(Action::risky_restart(risk));
         }
         Subject::Setting(name)
             if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != ComparedValue::Absent =>
@@ -237,7 +238,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
                 let commands = std::mem::take(commands);
                 let risk =
                     "the primary must accept this login first: let all servers accept both, then change this";
-                change.action = Some(Action::AfterCheck { risk: risk.to_owned(), user: None, commands });
+                change.action = Some(Action::Risky { risk: risk.to_owned(), user: None, commands });
             }
         }
         // The default user in the ACL file overrides `requirepass`.
@@ -248,7 +249,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
             change.action = Some(Action::Manual(advice.to_owned()));
         }
         Subject::User(_) if change.wanted == ComparedValue::Absent => {
-            if let Some(Action::AfterCheck { risk, .. }) = &mut change.action {
+            if let Some(Action::Risky { risk, .. }) = &mut change.action {
                 *risk = String::from("this disconnects its clients; check CLIENT LIST");
             }
         }

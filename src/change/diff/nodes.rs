@@ -8,7 +8,7 @@ use super::NodeDiff;
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 pub(super) struct NodePairs<'m> {
-    pub(super) kept: Vec<(AnyNode<'m>, AnyNode<'m>)>,
+    pub(super) matched: Vec<(AnyNode<'m>, AnyNode<'m>)>,
     pub(super) added: Vec<AnyNode<'m>>,
     pub(super) removed: Vec<AnyNode<'m>>,
 }
@@ -27,14 +27,14 @@ impl<'m> NodePairs<'m> {
             |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group_dir(), address(model, node));
         let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
         let mut pairs = NodePairs {
-            kept: Vec::new(),
+            matched: Vec::new(),
             added: AnyNode::all(new).collect(),
             removed: AnyNode::all(old).collect(),
         };
         for key in keys {
             pairs.match_by(key, old, new);
         }
-        pairs.kept.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
+        pairs.matched.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
         pairs
     }
 
@@ -58,7 +58,7 @@ impl<'m> NodePairs<'m> {
                     // Several nodes on a host keep their order when all ports change.
                     other.sort_by_key(port);
                     nodes.sort_by_key(port);
-                    self.kept.extend(other.into_iter().zip(nodes));
+                    self.matched.extend(other.into_iter().zip(nodes));
                 }
                 None => self.added.extend(nodes),
             }
@@ -71,7 +71,7 @@ fn port(node: &AnyNode<'_>) -> u16 {
     node.node().port
 }
 
-pub(super) fn renamed(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
+pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
     let to_value = |node: &AnyNode<'_>| ComparedValue::Text(node.name());
     let change = Change::new(Subject::Server, ChangeClass::Changed, to_value(new_node), to_value(old_node));
     (old_node.name() != new_node.name()).then_some(change)
@@ -112,7 +112,7 @@ pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
         }
         AnyNode::Memcached(..) => "its items are lost; remove it from the clients first",
     };
-    let action = Action::restart_after_check(risk);
+    let action = Action::risky_restart(risk);
     let change = Change::new(
         Subject::Server,
         ChangeClass::Changed,

@@ -9,7 +9,7 @@ use crate::servers::catalog::{
 use crate::servers::value::{Defaults, Value};
 
 use super::target;
-use crate::change::hazards::hazard;
+use crate::change::hazards::hazard_warning;
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::change::users::abbreviated_list;
 
@@ -37,14 +37,14 @@ pub(super) fn version_change(
     if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {
         return Some(change);
     }
-    let (old_name, new_name) = (name(old), name(new));
+    let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
     if persists(state) && !after.can_load_data_from(before) {
         let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
             "starts empty (with `appendonly yes`) or not at all"
         } else {
             "does not start"
         };
-        return Some(change.action(Action::restart_after_check(&format!(
+        return Some(change.action(Action::risky_restart(&format!(
             "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
              migration tool"
         ))));
@@ -94,12 +94,12 @@ fn compatible_versions(writer: &MinorVersion) -> String {
     readers.join(", ")
 }
 
-fn name(target: &Target) -> String {
+fn engine_and_version(target: &Target) -> String {
     format!("{} {}", target.engine, target.versions)
 }
 
 /// Whether a setting changes only because its default does.
-pub(super) fn is_default(change: &Change) -> bool {
+pub(super) fn is_default_change(change: &Change) -> bool {
     change.class == ChangeClass::NotInSpec && matches!(change.subject, Subject::Setting(_))
 }
 
@@ -108,7 +108,8 @@ pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &
     let name = change.subject.name().unwrap_or_default().to_owned();
     let line = keep_default(&name, target(old_node), target(new_node));
     // Do not suggest the old value if changing back to it is risky.
-    let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
+    let line = line
+        .filter(|_| hazard_warning(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
     let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
     Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
 }
@@ -149,9 +150,11 @@ pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: 
 /// Describes a change of channel permissions that is caused by a different version default.
 pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
     let supports_channel_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
-    let had_all_channels = matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
+    let had_all_channels =
+        matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
     let rule = if had_all_channels { "allchannels" } else { "resetchannels" };
-    let action = supports_channel_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
+    let action =
+        supports_channel_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
     Change { class: ChangeClass::Changed, action, note: None, ..change }
 }
 
@@ -181,8 +184,8 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
         let (name, sub) =
             command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
         let old_subcommand = if old_commands.has_subcommands { sub } else { None };
-        let existed =
-            acl::command(old, name, old_subcommand).is_some_and(|command| command.at(old.versions.last).is_some());
+        let existed = acl::command(old, name, old_subcommand)
+            .is_some_and(|command| command.at(old.versions.last).is_some());
         // A command with subcommands is skipped, because each subcommand is compared separately.
         let has_subcommands = acl::subcommands(new, command.name, new.versions.last).next().is_some();
         // Before 7.0, `+config` allows all subcommands: only those that the user had may be suggested.
@@ -235,7 +238,7 @@ mod tests {
     fn keep_default(old: &str, new: &str) -> String {
         let models = [old, new].map(|text| {
             let compiled = compile_example(text, &[]);
-            compiled.checked().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.diagnostics))
+            compiled.checked_model().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.diagnostics))
         });
         let [old, new] = models.each_ref().map(|model| DiffSide { model, files: &[] });
         let mut lines = String::new();

@@ -7,7 +7,7 @@ use crate::live::{ClusterNode, ServerState, cluster_nodes};
 use crate::model::{Deployment, Model, Node, NodeId, Shard, SlotRange, Slots, Topology};
 use crate::render::{meet_address, port_setting};
 
-use super::roles::{ObservedServer, fix_link, is_syncing, same_host, syncing};
+use super::roles::{ObservedServer, broken_link_advice, is_syncing, mark_as_syncing, same_host};
 use crate::change::NodeReport;
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -17,7 +17,7 @@ struct ObservedMember<'s> {
     /// The line of its `CLUSTER NODES` reply that has the `myself` flag.
     myself: ClusterNode,
     /// All nodes that it knows, including itself.
-    known: Vec<ClusterNode>,
+    known_nodes: Vec<ClusterNode>,
 }
 
 /// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
@@ -31,19 +31,20 @@ pub(in crate::change) fn compare(
     let mut out = Vec::new();
     let mut members = Vec::new();
     for server in servers {
-        match member(*server) {
+        match parse_member(*server) {
             Ok(member) => members.push(member),
-            Err(reason) => out.push((server.index, Change::unreadable(Subject::Cluster, reason))),
+            Err(reason) => out.push((server.report_index, Change::unreadable(Subject::Cluster, reason))),
         }
     }
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
     let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
-    let cluster = ClusterComparison { model, deployment, shards, members, unobserved, reports };
+    let cluster =
+        ClusterComparison { model, deployment, shards, members, unchecked_nodes: unobserved, reports };
     cluster.compare(&mut out);
     out
 }
 
-fn member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
+fn parse_member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
     let reply = match &server.reported.cluster_nodes {
         Some(Ok(text)) => text,
         Some(Err(error)) => return Err(format!("CLUSTER NODES: {error}")),
@@ -52,7 +53,7 @@ fn member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
     let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
     let known = cluster_nodes(reply).ok_or_else(unreadable)?;
     let myself = known.iter().find(|node| node.has_flag("myself")).cloned().ok_or_else(unreadable)?;
-    Ok(ObservedMember { server, myself, known })
+    Ok(ObservedMember { server, myself, known_nodes: known })
 }
 
 struct ClusterComparison<'s> {
@@ -61,7 +62,7 @@ struct ClusterComparison<'s> {
     shards: &'s [Shard],
     members: Vec<ObservedMember<'s>>,
     /// Declared nodes that could not be checked.
-    unobserved: Vec<&'s Node>,
+    unchecked_nodes: Vec<&'s Node>,
     /// The differences of each server.
     reports: &'s [NodeReport<'s>],
 }
@@ -72,10 +73,13 @@ impl<'s> ClusterComparison<'s> {
         let formed = joined.len() > 1;
         for member in &self.members {
             if !joined.contains(member.myself.id.as_str()) {
-                let live = if member.known.len() > 1 { "unknown to the others" } else { "alone" };
+                let live = if member.known_nodes.len() > 1 { "unknown to the others" } else { "alone" };
                 let reason = if formed { "adds it" } else { "forms the cluster" };
                 let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
-                out.push((member.server.index, difference.action(self.script("bootstrap.sh", reason))));
+                out.push((
+                    member.server.report_index,
+                    difference.action(self.run_script_action("bootstrap.sh", reason)),
+                ));
             }
         }
         let joined: Vec<&ObservedMember<'s>> =
@@ -83,16 +87,16 @@ impl<'s> ClusterComparison<'s> {
         let primaries = self.primaries(&joined);
         self.compare_shards(&joined, &primaries, out);
         let unserved = self.compare_slots(&joined, &primaries, out);
-        self.unknown_nodes(&joined, out);
+        self.report_unknown_nodes(&joined, out);
         for member in &joined {
-            self.open_slots(member, out);
+            self.report_open_slots(member, out);
         }
         // If nodes are missing or slots are not served, this explains why the cluster is down. Report its state only
         // otherwise.
         let is_explained = unserved || joined.len() < self.members.len();
-        let states = joined.iter().filter_map(|member| self.state(member));
+        let states = joined.iter().filter_map(|member| self.check_cluster_state(member));
         out.extend(states.filter(|(_, change)| !is_explained || change.class == ChangeClass::Unreadable));
-        out.extend(joined.iter().filter_map(|member| self.link(member, &joined)));
+        out.extend(joined.iter().filter_map(|member| self.check_replication_link(member, &joined)));
     }
 
     fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
@@ -102,7 +106,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Advice to run a rendered script. `reason` says what the script does.
-    fn script(&self, file: &str, reason: &str) -> Action {
+    fn run_script_action(&self, file: &str, reason: &str) -> Action {
         Action::Manual(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
     }
 
@@ -112,7 +116,7 @@ impl<'s> ClusterComparison<'s> {
             .members
             .iter()
             .map(|member| {
-                let ids = member.known.iter().map(|node| node.id.as_str()).collect();
+                let ids = member.known_nodes.iter().map(|node| node.id.as_str()).collect();
                 (member.myself.id.as_str(), ids)
             })
             .collect();
@@ -134,13 +138,13 @@ impl<'s> ClusterComparison<'s> {
             // A primary with slots counts more than an empty one.
             let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.is_empty());
             for member in joined.iter().filter(|member| self.is_in_shard(member.server.node, shard)) {
-                *votes.entry(member.myself.shard()).or_default() += weight(&member.myself);
+                *votes.entry(member.myself.shard_primary_id()).or_default() += weight(&member.myself);
             }
             // For nodes that could not be checked, use what others know about them.
-            for declared in self.unobserved.iter().filter(|declared| self.is_in_shard(declared, shard)) {
-                let mut known = joined.first().into_iter().flat_map(|member| &member.known);
+            for declared in self.unchecked_nodes.iter().filter(|declared| self.is_in_shard(declared, shard)) {
+                let mut known = joined.first().into_iter().flat_map(|member| &member.known_nodes);
                 if let Some(node) = known.find(|node| self.has_address(declared, node)) {
-                    *votes.entry(node.shard()).or_default() += weight(node);
+                    *votes.entry(node.shard_primary_id()).or_default() += weight(node);
                 }
             }
             votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(id, _)| id.to_owned())
@@ -167,26 +171,28 @@ impl<'s> ClusterComparison<'s> {
             else {
                 continue;
             };
-            if primaries[index].as_deref().is_none_or(|primary| primary == member.myself.shard()) {
+            if primaries[index].as_deref().is_none_or(|primary| primary == member.myself.shard_primary_id()) {
                 continue;
             }
             let wanted = format!("shard {}", self.shards[index].id.0);
-            let live =
-                match primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard())) {
-                    Some(other) => format!("shard {}", self.shards[other].id.0),
-                    None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
-                        "a primary without slots".to_owned()
-                    }
-                    None => format!("the shard of {}", self.node_name(member.myself.shard())),
-                };
+            let live = match primaries
+                .iter()
+                .position(|other| other.as_deref() == Some(member.myself.shard_primary_id()))
+            {
+                Some(other) => format!("shard {}", self.shards[other].id.0),
+                None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
+                    "a primary without slots".to_owned()
+                }
+                None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
+            };
             let action = if member.myself.slots.is_empty() {
-                self.script("bootstrap.sh", "moves it to its shard")
+                self.run_script_action("bootstrap.sh", "moves it to its shard")
             } else {
-                self.script("move-slots.sh", "moves its slots to the shards that should have them")
+                self.run_script_action("move-slots.sh", "moves its slots to the shards that should have them")
             };
             let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
             // A replica migrates only if its old primary keeps another one.
-            let has_others = member.known.iter().any(|node| node.primary_id == primaries[index]);
+            let has_others = member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
             let migrated = member.myself.primary_id.is_some() && allows_migration(member) && has_others;
             let difference = if migrated {
                 Change { class: ChangeClass::Expected, ..difference }.note(
@@ -195,7 +201,7 @@ impl<'s> ClusterComparison<'s> {
             } else {
                 difference
             };
-            out.push((member.server.index, difference));
+            out.push((member.server.report_index, difference));
         }
     }
 
@@ -210,7 +216,7 @@ impl<'s> ClusterComparison<'s> {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
         let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT];
-        let known = joined.iter().flat_map(|member| &member.known);
+        let known = joined.iter().flat_map(|member| &member.known_nodes);
         let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
         let others = known.filter(|node| !observed.contains(node.id.as_str()));
         for node in others.chain(joined.iter().map(|member| &member.myself)) {
@@ -252,29 +258,33 @@ impl<'s> ClusterComparison<'s> {
                     },
                 };
                 let action = match actual_owner {
-                    None => self.script("bootstrap.sh", "assigns them, or shows where their keys may be"),
-                    Some(_) => self.script("move-slots.sh", "moves them"),
+                    None => self
+                        .run_script_action("bootstrap.sh", "assigns them, or shows where their keys may be"),
+                    Some(_) => self.run_script_action("move-slots.sh", "moves them"),
                 };
                 let subject = Subject::Slots(ranges(&slots).to_string());
-                out.push((reporter.server.index, self.changed(subject, &wanted, &live).action(action)));
+                out.push((
+                    reporter.server.report_index,
+                    self.changed(subject, &wanted, &live).action(action),
+                ));
             }
         }
         unserved
     }
 
     /// Reports nodes that are not in the spec, once each.
-    fn unknown_nodes(&self, joined: &[&ObservedMember<'s>], out: &mut Vec<(usize, Change)>) {
+    fn report_unknown_nodes(&self, joined: &[&ObservedMember<'s>], out: &mut Vec<(usize, Change)>) {
         let declared_ids: BTreeSet<&str> =
             self.members.iter().map(|member| member.myself.id.as_str()).collect();
         let mut reported = BTreeSet::new();
         for member in joined {
-            for node in &member.known {
+            for node in &member.known_nodes {
                 // Nodes without an address are removed automatically.
                 let is_temporary = node.has_flag("handshake") || node.has_flag("noaddr");
                 if is_temporary
                     || declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
-                    || self.unobserved.iter().any(|declared| self.has_address(declared, node))
+                    || self.unchecked_nodes.iter().any(|declared| self.has_address(declared, node))
                 {
                     continue;
                 }
@@ -292,10 +302,10 @@ impl<'s> ClusterComparison<'s> {
                 )));
                 if !node.slots.is_empty() {
                     difference = difference
-                        .action(self.script("move-slots.sh", "moves its slots away"))
+                        .action(self.run_script_action("move-slots.sh", "moves its slots away"))
                         .note("it serves slots");
                 }
-                out.push((member.server.index, difference));
+                out.push((member.server.report_index, difference));
             }
         }
     }
@@ -313,7 +323,11 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Reports a replica whose link to its primary is down although the primary is reachable.
-    fn link(&self, member: &ObservedMember<'s>, joined: &[&ObservedMember<'s>]) -> Option<(usize, Change)> {
+    fn check_replication_link(
+        &self,
+        member: &ObservedMember<'s>,
+        joined: &[&ObservedMember<'s>],
+    ) -> Option<(usize, Change)> {
         let info = &member.server.reported.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
         let id = member.myself.primary_id.as_deref()?;
@@ -327,15 +341,20 @@ impl<'s> ClusterComparison<'s> {
         let is_replica =
             |host: &str, port| port == member.myself.port && same_host(host, &member.myself.host);
         let difference = if is_syncing(info, &primary.server.reported.info, is_replica) {
-            syncing(difference)
+            mark_as_syncing(difference)
         } else {
-            difference.action(fix_link(self.deployment, &member.server, &primary.server, self.reports))
+            difference.action(broken_link_advice(
+                self.deployment,
+                &member.server,
+                &primary.server,
+                self.reports,
+            ))
         };
-        Some((member.server.index, difference))
+        Some((member.server.report_index, difference))
     }
 
     /// Reports slots whose move was not finished.
-    fn open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
+    fn report_open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
         for open in member.myself.open_slots.iter().filter(|_| member.myself.primary_id.is_none()) {
             let other = self.node_name(&open.peer_id);
@@ -344,14 +363,14 @@ impl<'s> ClusterComparison<'s> {
             } else {
                 format!("moving here from {other}")
             };
-            let action = self.script("move-slots.sh", "finishes it");
+            let action = self.run_script_action("move-slots.sh", "finishes it");
             let subject = Subject::Slots(open.slot.to_string());
-            out.push((member.server.index, self.changed(subject, "not moving", &live).action(action)));
+            out.push((member.server.report_index, self.changed(subject, "not moving", &live).action(action)));
         }
     }
 
-    fn state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
-        let index = member.server.index;
+    fn check_cluster_state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
+        let index = member.server.report_index;
         match member.server.reported.cluster_info.as_ref()? {
             Err(error) => {
                 Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {error}"))))
@@ -372,9 +391,9 @@ impl<'s> ClusterComparison<'s> {
         if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
             return member.server.node.id.to_string();
         }
-        let mut known = self.members.iter().flat_map(|member| &member.known);
+        let mut known = self.members.iter().flat_map(|member| &member.known_nodes);
         let Some(node) = known.find(|node| node.id == id) else { return format!("node {id}") };
-        match self.unobserved.iter().find(|declared| self.has_address(declared, node)) {
+        match self.unchecked_nodes.iter().find(|declared| self.has_address(declared, node)) {
             Some(declared) => declared.id.to_string(),
             None => format!("the node at {}:{}", node.host, node.port),
         }

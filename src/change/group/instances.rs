@@ -48,10 +48,10 @@ pub(in crate::change) struct NodeAddresses {
 impl NodeAddresses {
     /// Where other sentinels find this one.
     pub(in crate::change) fn for_sentinel(model: &Model, set: &SentinelSet, sentinel: &Sentinel) -> Self {
-        let globals = set.globals(sentinel);
+        let globals = set.global_directives_for(sentinel);
         let global = |name: &str| {
             let setting = globals.iter().find(|setting| setting.name == name)?;
-            setting.text().filter(|text| !text.is_empty()).map(str::to_owned)
+            setting.first_arg().filter(|text| !text.is_empty()).map(str::to_owned)
         };
         let port_setting = |name: &str| set.setting(sentinel, name).and_then(Setting::port);
         let announced = global("announce-port").and_then(|text| text.parse().ok()).filter(|port| *port != 0);
@@ -88,7 +88,7 @@ pub(in crate::change) struct InstanceMatches<'k> {
     /// Known instances that are not declared.
     pub(in crate::change) extra: Vec<&'k KnownInstance>,
     /// Known instances that are declared, each with the index of its node.
-    pub(in crate::change) found: Vec<(&'k KnownInstance, usize)>,
+    pub(in crate::change) matched: Vec<(&'k KnownInstance, usize)>,
 }
 
 /// Matches known instances with declared nodes: exact matches first, then possible ones.
@@ -99,10 +99,10 @@ pub(in crate::change) fn match_instances<'k>(
     let mut result = InstanceMatches {
         missing: (0..declared.len()).collect(),
         extra: known.iter().collect(),
-        found: Vec::new(),
+        matched: Vec::new(),
     };
     for is_match in [NodeAddresses::matches, NodeAddresses::may_match] {
-        let (missing, found) = (&mut result.missing, &mut result.found);
+        let (missing, found) = (&mut result.missing, &mut result.matched);
         result.extra.retain(|instance| {
             let Some(index) = missing.iter().position(|index| is_match(&declared[*index], instance)) else {
                 return true;
@@ -130,7 +130,7 @@ mod tests {
         let result = match_instances(&known, &declared);
         assert_eq!(result.missing, [2]);
         assert_eq!(result.extra, [&known[2]]);
-        assert_eq!(result.found, [(&known[1], 1), (&known[0], 0)]);
+        assert_eq!(result.matched, [(&known[1], 1), (&known[0], 0)]);
     }
 
     #[test]

@@ -3,9 +3,9 @@
 
 mod cluster;
 mod instances;
+pub(in crate::change) mod monitor;
 pub(in crate::change) mod roles;
 mod states;
-pub(in crate::change) mod watch;
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub(in crate::change) fn compare(
         if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state) {
             let (_, servers) =
                 groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
-            servers.push(ObservedServer { index, node, reported });
+            servers.push(ObservedServer { report_index: index, node, reported });
         }
     }
     for (deployment, mut servers) in groups.into_values() {

@@ -13,7 +13,7 @@ use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 #[derive(Clone, Copy)]
 pub(in crate::change) struct ObservedServer<'s> {
     /// The index of its report.
-    pub(in crate::change) index: usize,
+    pub(in crate::change) report_index: usize,
     pub(in crate::change) node: &'s Node,
     pub(in crate::change) reported: &'s ServerState,
 }
@@ -59,14 +59,17 @@ pub(in crate::change) fn compare(
     for server in servers {
         match ReportedRole::from_info(&server.reported.info) {
             Some(role) => roles.push((*server, role)),
-            None => out.push((server.index, Change::unreadable(Subject::Role, "INFO has no role"))),
+            None => out.push((server.report_index, Change::unreadable(Subject::Role, "INFO has no role"))),
         }
     }
     match &deployment.topology {
         Topology::Standalone => {
             for (server, role) in roles.iter().filter(|(_, role)| *role != ReportedRole::Primary) {
                 let action = "run `REPLICAOF NO ONE` once it has the data that you want".to_owned();
-                out.push((server.index, changed(deployment, "primary", role).action(Action::Manual(action))));
+                out.push((
+                    server.report_index,
+                    role_change(deployment, "primary", role).action(Action::Manual(action)),
+                ));
             }
         }
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
@@ -83,7 +86,7 @@ pub(in crate::change) fn compare(
     out
 }
 
-fn changed(deployment: &Deployment, wanted: &str, role: &ReportedRole) -> Change {
+fn role_change(deployment: &Deployment, wanted: &str, role: &ReportedRole) -> Change {
     let wanted = ComparedValue::Text(wanted.to_owned());
     Change::new(Subject::Role, ChangeClass::Changed, wanted, role.to_value())
         .with_span(Some(deployment.name.span))
@@ -118,7 +121,7 @@ impl ReplicationComparison<'_> {
                     );
                     let difference = Change::new(Subject::Role, ChangeClass::Expected, wanted, live);
                     out.push((
-                        server.index,
+                        server.report_index,
                         difference.note(note).with_span(Some(self.deployment.name.span)),
                     ));
                 }
@@ -129,15 +132,15 @@ impl ReplicationComparison<'_> {
                         "save its writes, then run `REPLICAOF {address}` and `CONFIG REWRITE`"
                     ));
                     out.push((
-                        server.index,
-                        changed(self.deployment, &wanted, role).action(action).note(note),
+                        server.report_index,
+                        role_change(self.deployment, &wanted, role).action(action).note(note),
                     ));
                 }
                 ReportedRole::Replica { up, .. } if self.replicates_from(server, role, primary) => {
                     // If the primary is down, this explains the link, so report the link only if the primary answered.
                     let observed = self.roles.iter().find(|(server, _)| server.node.id == primary.id);
                     if let (false, Some((observed, _))) = (up, observed) {
-                        out.push((server.index, self.link_down(&wanted, role, server, observed)));
+                        out.push((server.report_index, self.link_down(&wanted, role, server, observed)));
                     } else if *up && failed_over && server.node.id == self.initial_primary.id {
                         let difference = Change::new(
                             Subject::Role,
@@ -147,7 +150,7 @@ impl ReplicationComparison<'_> {
                         );
                         let note = format!("{} is the primary now", primary.id);
                         out.push((
-                            server.index,
+                            server.report_index,
                             difference.note(note).with_span(Some(self.deployment.name.span)),
                         ));
                     }
@@ -157,7 +160,10 @@ impl ReplicationComparison<'_> {
                         "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica drops its own data",
                         primary.id
                     ));
-                    out.push((server.index, changed(self.deployment, &wanted, role).action(action)));
+                    out.push((
+                        server.report_index,
+                        role_change(self.deployment, &wanted, role).action(action),
+                    ));
                 }
             }
         }
@@ -178,7 +184,8 @@ impl ReplicationComparison<'_> {
         let best = primaries.max_by_key(|node| (replica_count(node), node.id == self.initial_primary.id));
         let answered = |node: &&Node| self.roles.iter().any(|(server, _)| server.node.id == node.id);
         let unchecked_nodes = self.deployment.nodes.iter().filter(|node| !answered(node));
-        let unreachable = unchecked_nodes.filter(|node| replica_count(node) > 0).max_by_key(|node| replica_count(node));
+        let unreachable =
+            unchecked_nodes.filter(|node| replica_count(node) > 0).max_by_key(|node| replica_count(node));
         // A primary without replicas may have restarted empty. Do not choose it if the replicas still point to a server
         // that is down.
         best.filter(|node| replica_count(node) > 0 || unreachable.is_none()).or(unreachable)
@@ -193,16 +200,16 @@ impl ReplicationComparison<'_> {
                 let action =
                     Action::Manual("make one of them the primary: run `REPLICAOF NO ONE` on it".to_owned());
                 out.push((
-                    server.index,
-                    changed(self.deployment, "primary", role).action(action).note("there is no primary"),
+                    server.report_index,
+                    role_change(self.deployment, "primary", role).action(action).note("there is no primary"),
                 ));
             } else if let ReportedRole::Replica { host, port, .. } = role {
                 let known = self.deployment.nodes.iter().any(|node| self.has_address(node, host, *port));
                 if !known {
                     let note = "the spec seems to have no server at this address";
                     out.push((
-                        server.index,
-                        changed(self.deployment, "primary, or replica of one", role).note(note),
+                        server.report_index,
+                        role_change(self.deployment, "primary, or replica of one", role).note(note),
                     ));
                 }
             }
@@ -217,12 +224,12 @@ impl ReplicationComparison<'_> {
         server: &ObservedServer<'_>,
         primary: &ObservedServer<'_>,
     ) -> Change {
-        let difference = changed(self.deployment, wanted, role);
+        let difference = role_change(self.deployment, wanted, role);
         let is_replica = |host: &str, port| self.has_address(server.node, host, port);
         if is_syncing(&server.reported.info, &primary.reported.info, is_replica) {
-            return syncing(difference);
+            return mark_as_syncing(difference);
         }
-        difference.action(fix_link(self.deployment, server, primary, self.reports))
+        difference.action(broken_link_advice(self.deployment, server, primary, self.reports))
     }
 
     /// The role of a node at the first start.
@@ -269,7 +276,7 @@ impl ReplicationComparison<'_> {
 }
 
 /// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
-pub(in crate::change) fn fix_link(
+pub(in crate::change) fn broken_link_advice(
     deployment: &Deployment,
     replica: &ObservedServer<'_>,
     primary: &ObservedServer<'_>,
@@ -289,7 +296,7 @@ pub(in crate::change) fn fix_link(
         _ => false,
     };
     let causes_on = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {
-        let found = reports[server.index].differences().iter().filter(|change| is_cause(change));
+        let found = reports[server.report_index].differences().iter().filter(|change| is_cause(change));
         found.map(|change| format!("`{}` on {}", change.subject, server.node.id)).collect()
     };
     let mut causes = [causes_on(replica, &is_replica_login), causes_on(primary, &is_primary_user)].concat();
@@ -308,7 +315,7 @@ const SYNC_NOTE: &str = "it is copying the data of its primary (first sync)";
 const STARTUP_GRACE_SECONDS: i64 = 10;
 
 /// A link that is down because the replica is in its initial sync. This is an expected change.
-pub(in crate::change) fn syncing(difference: Change) -> Change {
+pub(in crate::change) fn mark_as_syncing(difference: Change) -> Change {
     let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
     let action = Action::Manual("nothing to do: wait until the replica has all data".to_owned());
     Change { class: ChangeClass::Expected, live, ..difference }.action(action).note(SYNC_NOTE)

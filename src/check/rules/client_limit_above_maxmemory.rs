@@ -24,7 +24,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             );
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
-                    .related(server.span_or_node("maxmemory"), "client buffers count towards this limit")
+                    .related(
+                        server.setting_or_node_span("maxmemory"),
+                        "client buffers count towards this limit",
+                    )
                     .help("write the share of it that clients may use, such as `\"5%\"`")
                     .note("when client buffers grow, the server evicts keys or refuses writes")
                     .owned_by(name),
@@ -42,7 +45,7 @@ fn excessive_client_limit(server: &EffectiveConfig<'_>) -> Option<(String, u64, 
         Value::Percent(100) => "100%".to_owned(),
         _ => return None,
     };
-    Some((clients, memory, server.span_or_node("maxmemory-clients")))
+    Some((clients, memory, server.setting_or_node_span("maxmemory-clients")))
 }
 
 #[cfg(test)]

@@ -28,14 +28,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             .key
             .parameters()
             .map(|(name, _)| (name.to_owned(), "a parameter".to_owned(), keyspace.key.span));
-        report(parameters, "", diagnostics);
+        report_name_clashes(parameters, "", diagnostics);
     }
-    report(objects, RUNTIME_NAMES, diagnostics);
+    report_name_clashes(objects, RUNTIME_NAMES, diagnostics);
     let users = model
         .applications()
         .into_iter()
         .map(|(name, all)| (identifier(name), format!("the user `{name}`"), all[0].user.name.span));
-    report(users, IMPORTED_MODULES, diagnostics);
+    report_name_clashes(users, IMPORTED_MODULES, diagnostics);
 }
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except finally \
@@ -49,7 +49,7 @@ const IMPORTED_MODULES: &str = "asyncio collections contextlib email http inspec
     redis secrets select signal socket ssl string threading time token types typing urllib";
 
 /// Reports reserved names, and names that two different things share.
-fn report(
+fn report_name_clashes(
     names: impl IntoIterator<Item = (String, String, Span)>,
     reserved: &str,
     diagnostics: &mut Diagnostics,

@@ -1,6 +1,6 @@
 //! Detects servers that listen on the network while protected mode rejects every remote client.
 
-use crate::check::access::{Reach, has_invalid_auth_settings, reach, refuses_other_hosts};
+use crate::check::access::{Reachability, has_invalid_auth_settings, node_reachability, refuses_other_hosts};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Node, Origin, Topology};
@@ -20,7 +20,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let refuses = |node: &&Node| {
-        let listens = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
+        let listens = node_reachability(model, &deployment.shared_settings, node)
+            .is_some_and(|reach| reach > Reachability::Host);
         // Without `bind`, the operator expects the server to be local.
         listens && deployment.setting(node, "bind").is_some() && refuses_other_hosts(deployment, node)
     };

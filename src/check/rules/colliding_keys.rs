@@ -11,7 +11,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         for first in
             model.keyspaces[..index].iter().filter(|first| first.deployment.value == later.deployment.value)
         {
-            let Some(key) = first.key.common_key(&later.key) else { continue };
+            let Some(key) = first.key.colliding_key(&later.key) else { continue };
             let title =
                 format!("`{}` and `{}` can both make the key `{key}`", first.name.value, later.name.value);
             let diagnostic =

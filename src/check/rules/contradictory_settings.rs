@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 continue;
             }
             if let Some(problem) = contradiction(problem)
-                && !servers.has_invalid(problem.names)
+                && !servers.has_invalid(problem.directives)
             {
                 diagnostics.push(diagnose(&servers, node, &problem));
             }
@@ -27,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// How a contradiction is reported.
 struct Contradiction {
     /// The directives involved, the most likely culprit first.
-    names: &'static [&'static str],
+    directives: &'static [&'static str],
     description: String,
     help: String,
     /// The message that the server logs.
@@ -38,7 +38,7 @@ struct Contradiction {
 fn contradiction(problem: StartupError) -> Option<Contradiction> {
     let simple = |names, description: &str, help: &str, server_error| {
         Some(Contradiction {
-            names,
+            directives: names,
             description: description.to_owned(),
             help: help.to_owned(),
             server_error,
@@ -66,8 +66,8 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
             "declare them under `users`: the ACL file follows from there",
             "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid",
         ),
-        StartupError::ClusterBusPort { port, max } => Some(Contradiction {
-            names: &["port", "tls-port", "cluster-port"],
+        StartupError::ClusterBusPortTooHigh { port, max } => Some(Contradiction {
+            directives: &["port", "tls-port", "cluster-port"],
             description: format!(
                 "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
             ),
@@ -92,8 +92,8 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
 }
 
 fn diagnose(servers: &NodeGroup<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
-    let mut spans = problem.names.iter().filter_map(|name| {
-        let setting = node.overrides.get(name).or_else(|| servers.shared.get(name))?;
+    let mut spans = problem.directives.iter().filter_map(|name| {
+        let setting = node.overrides.get(name).or_else(|| servers.shared_settings.get(name))?;
         Some((*name, setting.origin.span()?))
     });
     let title = format!("{servers} {}", problem.description);

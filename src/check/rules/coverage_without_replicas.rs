@@ -23,7 +23,11 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
         shards.len() > 1 && replication_groups(deployment).iter().all(|(_, replicas)| replicas.is_empty());
     // `does-not-survive` checks deployments with `survives`.
     let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-    if !is_cache || !has_no_replicas || declares_survives || servers.has_invalid(&[SETTING, "config", "profiles"]) {
+    if !is_cache
+        || !has_no_replicas
+        || declares_survives
+        || servers.has_invalid(&[SETTING, "config", "profiles"])
+    {
         return None;
     }
     let node = servers.nodes.iter().find(|node| servers.config_for(node).boolean(SETTING) == Some(true))?;
@@ -48,7 +52,7 @@ mod tests {
 
     #[test]
     fn only_caches_without_replicas_are_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let check_replacing = |from: &str, to: &str| rule_names(&spec.replace(from, to));
         assert_eq!(check_replacing("purpose = \"cache\"\n", ""), [""; 0]);
         assert_eq!(check_replacing("replicas = 0", "replicas = 1"), [""; 0]);

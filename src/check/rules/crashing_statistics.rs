@@ -20,14 +20,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if versions.first >= FIXED_IN {
             continue;
         }
-        let title =
-            format!("with `napi-ids`, `{}` crashes when a client sends `stats settings`", server.name());
+        let title = format!(
+            "with `napi-ids`, `{}` crashes when a client sends `stats settings`",
+            server.deployment_name()
+        );
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .help("upgrade to 1.6.40 or later, or remove the option")
                 .note("memcached_exporter sends it on every scrape; 1.6.18 and 1.6.38 died with signal 11")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

@@ -9,7 +9,11 @@ rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, nee
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(
-        model.deployments.iter().filter(|deployment| deployment.complete).filter_map(check_deployment),
+        model
+            .deployments
+            .iter()
+            .filter(|deployment| deployment.all_nodes_resolved)
+            .filter_map(check_deployment),
     );
 }
 

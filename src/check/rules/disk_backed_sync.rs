@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
         let through_disk = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.is(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
+            server.bool_equals(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
         };
         for (setting_span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), through_disk) {
             let title = format!("full syncs of {} go through a slow disk", describe_nodes(&nodes));
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn later_versions_do_not_use_the_disk() {
-        let later = super::RULE.failing().spec.replace("version = \"6.2\"", "version = \"7.0\"");
+        let later = super::RULE.failing_example().spec.replace("version = \"6.2\"", "version = \"7.0\"");
         assert_eq!(rule_names(&later), [""; 0]);
         let off = later.replace("appendonly = true", "appendonly = true\nrepl-diskless-sync = false");
         assert_eq!(rule_names(&off), ["disk-backed-sync"]);

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::too_few_masters::MIN_PRIMARIES;
 use crate::check::failover::{
-    FailureDomain, GroupsByHost, can_be_primary, can_be_promoted, failure_domains, majority,
-    replicas_to_write,
+    FailureDomain, ReplicationGroupsByHost, can_be_primary, can_be_promoted, failure_domains, majority,
+    min_replicas_to_write,
 };
 use crate::check::nodes::sentinel_set;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, pluralize};
-use crate::model::{Deployment, Model, Node, NodeGroup, SentinelSet, Shard, Topology, Watch};
+use crate::model::{Deployment, Model, Monitor, Node, NodeGroup, SentinelSet, Shard, Topology};
 use crate::spec::Survives;
 
 rule!(builtin::DOES_NOT_SURVIVE);
@@ -28,13 +28,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Whether this rule reports the deployment. Other rules use it to avoid reporting the same cause again.
-pub(super) fn fails(model: &Model, deployment: &Deployment) -> bool {
+pub(super) fn is_violated(model: &Model, deployment: &Deployment) -> bool {
     check_deployment(model, deployment).is_some()
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
-    if deployment.complete { simulate_failures(model, deployment, survives) } else { None }
+    if deployment.all_nodes_resolved { simulate_failures(model, deployment, survives) } else { None }
 }
 
 fn simulate_failures(
@@ -55,13 +55,13 @@ fn simulate_failures(
         let help = "use `topology = \"sentinel\"` or `\"cluster\"`, or write `survives = \"nothing\"`";
         return Some(Diagnostic::new(RULE, survives.span, title).help(help).owned_by(name));
     }
-    let groups = GroupsByHost::new(deployment);
+    let groups = ReplicationGroupsByHost::new(deployment);
     let outages: Vec<(FailureDomain<'_>, Outage)> = failure_domains(model, deployment, survives.value)
         .into_iter()
         .filter_map(|domain| find_outage(model, deployment, &groups, &domain).map(|outage| (domain, outage)))
         .collect();
     let ((domain, outage), rest) = outages.split_first()?;
-    let title = format!("`{name}` does not survive {}: {}", domain.failure(), outage.reason);
+    let title = format!("`{name}` does not survive {}: {}", domain.describe_failure(), outage.reason);
     let mut diagnostic = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
     for (reason, domains) in group_by_reason(rest) {
         let suffix = if reason == outage.reason { String::new() } else { format!(": {reason}") };
@@ -86,19 +86,19 @@ fn group_by_reason<'b>(outages: &'b [(FailureDomain<'_>, Outage)]) -> Vec<(&'b s
 fn find_outage(
     model: &Model,
     deployment: &Deployment,
-    groups: &GroupsByHost<'_>,
+    groups: &ReplicationGroupsByHost<'_>,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
     let outage = groups
         .affected_by(domain)
         .find_map(|(index, group)| shard_outage(model, deployment, domain, index, group));
     match &deployment.topology {
-        Topology::Sentinel { watch, .. } => {
-            let set = sentinel_set(model, &watch.set)?;
-            if !super::impossible_quorum::is_possible(watch, set) {
+        Topology::Sentinel { monitor, .. } => {
+            let set = sentinel_set(model, &monitor.sentinel_set)?;
+            if !super::impossible_quorum::is_quorum_reachable(monitor, set) {
                 return None;
             }
-            outage.or_else(|| sentinel_quorum_lost(deployment, watch, set, domain))
+            outage.or_else(|| sentinel_quorum_lost(deployment, monitor, set, domain))
         }
         Topology::Cluster { shards } => outage.or_else(|| cluster_majority_lost(shards, groups, domain)),
         Topology::Standalone | Topology::Replicated { .. } => None,
@@ -120,7 +120,7 @@ fn shard_outage(
         _ => String::new(),
     };
     let subject = format!("{shard}`{}`", deployment.name.value);
-    let machines: BTreeSet<&str> = nodes().map(|node| model.machine(node.host)).collect();
+    let machines: BTreeSet<&str> = nodes().map(|node| model.machine_address(node.host)).collect();
     if survivors.is_empty() && !replicas.is_empty() && machines.len() == 1 {
         // `replica-placement` already reports replicas on the machine of their primary.
         return None;
@@ -148,7 +148,7 @@ fn shard_outage(
         });
     }
     let servers = NodeGroup::from_deployment(deployment);
-    let required_by = |node: &&Node| replicas_to_write(&servers.config_for(node));
+    let required_by = |node: &&Node| min_replicas_to_write(&servers.config_for(node));
     let required = primaries.iter().filter_map(required_by).max()?;
     let replica_count = survivors.len() - 1;
     (required > i128::try_from(replica_count).unwrap_or(i128::MAX)).then(|| Outage {
@@ -163,7 +163,7 @@ fn shard_outage(
 /// Too few sentinels are left to agree or to elect a leader.
 fn sentinel_quorum_lost(
     deployment: &Deployment,
-    monitor: &Watch,
+    monitor: &Monitor,
     sentinels: &SentinelSet,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
@@ -185,7 +185,10 @@ fn sentinel_quorum_lost(
     Some(Outage {
         reason: format!("{survivors} of {all} sentinels {are} left, but {needed}"),
         help: if survivors < majority {
-            format!("spread the sentinels of `{}` so that no failure takes half of them", sentinels.name.value)
+            format!(
+                "spread the sentinels of `{}` so that no failure takes half of them",
+                sentinels.name.value
+            )
         } else {
             format!("lower the quorum to {majority}, or spread the sentinels over more hosts or zones")
         },
@@ -195,7 +198,7 @@ fn sentinel_quorum_lost(
 /// Too few primaries of a cluster are left to elect a new one.
 fn cluster_majority_lost(
     shards: &[Shard],
-    groups: &GroupsByHost<'_>,
+    groups: &ReplicationGroupsByHost<'_>,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
     let left = shards.len() - groups.primaries_in(domain);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin};
-use crate::model::{Deployment, Model, Topology, Watch};
+use crate::model::{Deployment, Model, Monitor, Topology};
 
 rule!(builtin::DUPLICATE_NAME);
 
@@ -12,11 +12,15 @@ rule!(builtin::DUPLICATE_NAME);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {
-        let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let span = name_span(deployment, watch);
-        let Some(other) = seen.insert((&watch.set.value, &watch.master_name), span) else { continue };
-        let title =
-            format!("the sentinels `{}` watch two primaries called `{}`", watch.set.value, watch.master_name);
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let span = name_span(deployment, monitor);
+        let Some(other) = seen.insert((&monitor.sentinel_set.value, &monitor.master_name), span) else {
+            continue;
+        };
+        let title = format!(
+            "the sentinels `{}` watch two primaries called `{}`",
+            monitor.sentinel_set.value, monitor.master_name
+        );
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(other, "the other one")
@@ -28,7 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of `master-name`, or else of the deployment's name.
-fn name_span(deployment: &Deployment, monitor: &Watch) -> Span {
+fn name_span(deployment: &Deployment, monitor: &Monitor) -> Span {
     let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
     explicit.filter(|name| name.value == monitor.master_name).map_or(deployment.name.span, |name| name.span)
 }

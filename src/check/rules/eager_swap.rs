@@ -25,11 +25,11 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         Some(declared) => declared.value.trim().parse().ok()?,
         None => DEFAULT_SWAPPINESS,
     };
-    let servers = machines.on(host).iter().filter(|server| server.group.deployment.is_some());
+    let servers = machines.on_host(host).iter().filter(|server| server.group.deployment.is_some());
     let mut names = deployment_names(servers);
     let unlocked =
         MemcachedServer::on_machine(model, host).filter(|server| server.option("lock-memory").is_none());
-    names.extend(unlocked.map(|server| server.name()));
+    names.extend(unlocked.map(|server| server.deployment_name()));
     names.sort_unstable();
     names.dedup();
     if swappiness < DEFAULT_SWAPPINESS || names.is_empty() {
@@ -57,7 +57,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_host_with(host: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.failing().spec.replace("swap = true", host))
+        rule_names(&super::RULE.failing_example().spec.replace("swap = true", host))
     }
 
     #[test]

@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 SETTING,
                 100,
             );
-            if let Some(rate) = deployment.write_rate() {
+            if let Some(rate) = deployment.write_rate_per_primary() {
                 #[expect(clippy::cast_precision_loss, reason = "it is rounded anyway")]
                 let gb_per_day = rate.value as f64 * SECONDS_PER_DAY / 1e9;
                 let note =
@@ -37,7 +37,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Where a server with an append-only file turns off its rewrites.
 fn disabled_rewrite_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    server.span(SETTING).filter(|_| server.is("appendonly", true) && server.number(SETTING) == Some(0))
+    server
+        .span(SETTING)
+        .filter(|_| server.bool_equals("appendonly", true) && server.number(SETTING) == Some(0))
 }
 
 #[cfg(test)]
@@ -46,7 +48,7 @@ mod tests {
 
     #[test]
     fn only_servers_with_an_append_only_file_are_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("appendonly = true", "save = [\"60 1\"]")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("percentage = 0", "percentage = 1")), [""; 0]);
     }
@@ -54,7 +56,7 @@ mod tests {
     #[test]
     fn the_note_shows_the_growth_per_day() {
         let spec = super::RULE
-            .failing()
+            .failing_example()
             .spec
             .replace("purpose = \"store\"", "purpose = \"store\"\nwrite-rate = \"5m\"");
         let notes = diagnose(&spec)[0].notes.clone();

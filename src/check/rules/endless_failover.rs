@@ -1,9 +1,9 @@
 //! Detects Sentinel settings with which a failover always runs into its timeout.
 
-use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
+use crate::check::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help};
-use crate::model::{Deployment, Model, Watch};
+use crate::model::{Deployment, Model, Monitor};
 
 rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -17,15 +17,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let replicas = deployment.nodes.len().saturating_sub(1);
         diagnostics.extend(check_timeout(deployment, monitor));
         // A single replica is promoted, so no replica is left to resync.
-        if deployment.complete && replicas > 1 {
+        if deployment.all_nodes_resolved && replicas > 1 {
             diagnostics.extend(check_parallel_syncs(deployment, monitor));
         }
     }
 }
 
-fn check_timeout(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
+fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, span) = sentinel_number(deployment, monitor, "failover-timeout")
+    let (number, span) = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
         .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
@@ -40,11 +40,11 @@ fn check_timeout(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic>
     )
 }
 
-fn check_parallel_syncs(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
+fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, span) =
-        sentinel_number(deployment, monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
-    let timeout = sentinel_number(deployment, monitor, "failover-timeout")
+        numeric_sentinel_setting(deployment, monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
+    let timeout = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
         .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
@@ -66,7 +66,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_settings(settings: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.passing().spec.replace("parallel-syncs = 1", settings))
+        rule_names(&super::RULE.passing_example().spec.replace("parallel-syncs = 1", settings))
     }
 
     #[test]
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn a_single_replica_is_promoted_and_needs_no_sync() {
         let spec = super::RULE
-            .failing()
+            .failing_example()
             .spec
             .replace("replicas = [\"cache-b\", \"cache-c\"]", "replicas = [\"cache-b\"]");
         assert_eq!(rule_names(&spec), [""; 0]);

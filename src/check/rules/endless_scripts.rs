@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("a runaway script on {servers} cannot be stopped"),
         help: "use the default",
-        suggested: 5000.into(),
+        suggested_value: 5000.into(),
         note: Some("with 0, the server answers nothing while a script runs, not even SCRIPT KILL"),
     }
     .check(model, diagnostics);
@@ -26,7 +26,7 @@ mod tests {
 
     #[test]
     fn the_old_name_counts_too() {
-        let spec = super::RULE.failing().spec.replace("busy-reply-threshold", "lua-time-limit");
+        let spec = super::RULE.failing_example().spec.replace("busy-reply-threshold", "lua-time-limit");
         assert_eq!(rule_names(&spec.replace("\"7.2\"", "\"6.2\"")), ["endless-scripts"]);
         assert_eq!(rule_names(&spec), ["endless-scripts", "renamed-directive"]);
     }

@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn two_are_reported_as_too_few() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let two =
             spec.replace("\"cache-a\", \"cache-b\", \"cache-c\", \"cache-d\"", "\"cache-a\", \"cache-d\"");
         let two = two.replace("quorum = 3", "quorum = 2");

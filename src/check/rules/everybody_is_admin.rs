@@ -9,10 +9,10 @@ rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, need
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let is_enabled = |user: &&User| user.derived.is_none() && deployment.permissions(user).enabled;
+        let is_enabled = |user: &&User| user.derived_from.is_none() && deployment.permissions(user).enabled;
         let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
         let Some(first) = users.first() else { continue };
-        if !users.iter().all(|user| user.complete && is_admin(deployment, user)) {
+        if !users.iter().all(|user| user.rules_valid && is_admin(deployment, user)) {
             continue;
         }
         let name = &deployment.name.value;

@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
             let Some(policy) = allkeys_policy(&servers, node) else { continue };
-            let span = servers.config_for(node).span_or_node("maxmemory-policy");
+            let span = servers.config_for(node).setting_or_node_span("maxmemory-policy");
             if reported.contains(&span) {
                 continue;
             }

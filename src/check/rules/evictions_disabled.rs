@@ -12,13 +12,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let purpose = server.deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache);
         let (Some(purpose), Some(option)) = (purpose, server.option("disable-evictions")) else { continue };
-        let title = format!("the cache `{}` refuses new items when it is full", server.name());
+        let title = format!("the cache `{}` refuses new items when it is full", server.deployment_name());
         diagnostics.push(
             Diagnostic::new(RULE, server.span(option), title)
                 .related(purpose.span, "declared as a cache here")
                 .help("remove `disable-evictions`")
                 .note("clients get \"SERVER_ERROR out of memory storing object\" until items expire")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

@@ -10,10 +10,10 @@ rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let applications = model.applications().into_values().flatten();
     for Application { deployment, user, grants, .. } in
-        applications.filter(|application| application.spec.rules.is_none() && application.user.complete)
+        applications.filter(|application| application.spec.rules.is_none() && application.user.rules_valid)
     {
         let (selector, writes) =
-            (&deployment.permissions(user).root, grants.iter().any(|grant| grant.writes));
+            (&deployment.permissions(user).root, grants.iter().any(|grant| grant.can_write));
         for other in model.keyspaces_in(&deployment.name) {
             // A user who can write version keys or the write-behind queue can invalidate or change the entries.
             let is_shared =
@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let mut keys = matched_keys.chain([other.key.example()]).chain(other.queue_key()).chain(tags);
             let Some(key) = keys.find(|key| selector.allows_key(key, false)) else { continue };
             let verb = match grants.iter().find(|grant| grant.keyspace.name == other.name) {
-                Some(grant) if grant.writes => continue,
+                Some(grant) if grant.can_write => continue,
                 _ if writes && selector.allows_key(&key, true) => "write",
                 None => "read",
                 _ => continue,

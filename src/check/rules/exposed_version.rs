@@ -4,7 +4,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, NodeGroup};
 use crate::servers::catalog::Target;
-use crate::servers::catalog::vulnerability::exposure;
+use crate::servers::catalog::vulnerability::known_vulnerabilities;
 
 rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -30,9 +30,10 @@ fn check_version(target: &Target, version_span: Span, is_set: impl Fn(&str) -> b
         return None;
     }
     let (engine, release) = (target.engine, target.versions.first);
-    let exposure = exposure(engine, release, is_set)?;
+    let exposure = known_vulnerabilities(engine, release, is_set)?;
     let title = format!("{} {release} has serious known security holes", engine.title());
-    let mut diagnostic = Diagnostic::new(RULE, version_span, title).help(exposure.advice(engine, release));
+    let mut diagnostic =
+        Diagnostic::new(RULE, version_span, title).help(exposure.upgrade_advice(engine, release));
     diagnostic.notes.extend(exposure.vulnerabilities.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
-    Some(diagnostic.note(exposure.caveat()))
+    Some(diagnostic.note(exposure.backport_note()))
 }

@@ -30,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    server.span(SETTING).filter(|_| server.only_snapshots() && server.is(SETTING, false))
+    server.span(SETTING).filter(|_| server.is_rdb_only() && server.bool_equals(SETTING, false))
 }
 
 #[cfg(test)]
@@ -39,8 +39,9 @@ mod tests {
 
     #[test]
     fn an_append_only_file_is_enough() {
-        let check_config =
-            |config: &str| rule_names(&super::RULE.failing().spec.replace("save = [\"60 1\"]", config));
+        let check_config = |config: &str| {
+            rule_names(&super::RULE.failing_example().spec.replace("save = [\"60 1\"]", config))
+        };
         assert_eq!(check_config("appendonly = true"), [""; 0]);
         assert_eq!(check_config("save = []\nappendonly = true"), [""; 0]);
     }

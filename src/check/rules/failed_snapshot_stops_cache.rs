@@ -42,7 +42,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// its default of `yes`. An explicit `yes` in the spec is taken as deliberate, and is not reported.
 fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
     let saves = server.save_points().is_some_and(|points| !points.is_empty());
-    let stops = server.setting(SETTING).is_none() && server.is(SETTING, true);
+    let stops = server.setting(SETTING).is_none() && server.bool_equals(SETTING, true);
     (saves && stops).then(|| server.span("save").unwrap_or(purpose))
 }
 
@@ -54,7 +54,7 @@ mod tests {
     fn only_the_default_is_reported() {
         let check_config = |config: &str| {
             let config = format!("[redis.pages.config]\n{config}");
-            rule_names(&super::RULE.failing().spec.replace("[redis.pages.config]", &config))
+            rule_names(&super::RULE.failing_example().spec.replace("[redis.pages.config]", &config))
         };
         assert_eq!(check_config("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
         assert_eq!(check_config("stop-writes-on-bgsave-error = true"), [""; 0]);
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn redis_6_0_saves_nothing_by_default() {
-        let spec = super::RULE.failing().spec.replace("version = \"7.2\"", "version = \"6.0\"");
+        let spec = super::RULE.failing_example().spec.replace("version = \"7.2\"", "version = \"6.0\"");
         assert_eq!(rule_names(&spec), [""; 0]);
     }
 }

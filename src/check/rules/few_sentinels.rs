@@ -17,8 +17,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if !(1..MIN_SENTINELS).contains(&sentinels) || is_intended {
             continue;
         }
-        let already_reported = !super::impossible_quorum::is_possible(monitor, sentinel_set)
-            || super::does_not_survive::fails(model, deployment);
+        let already_reported = !super::impossible_quorum::is_quorum_reachable(monitor, sentinel_set)
+            || super::does_not_survive::is_violated(model, deployment);
         if already_reported {
             continue;
         }
@@ -49,7 +49,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_sentinels(hosts: &str, quorum: i64, rest: &str) -> Vec<&'static str> {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         let spec = spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", hosts);
         rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{rest}")))
     }
@@ -73,7 +73,7 @@ mod tests {
         // This one survives the failure of any host, but still has only one sentinel.
         let separate_host = "hosts = [\"cache-d\"]";
         let spec = super::RULE
-            .passing()
+            .passing_example()
             .spec
             .replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", separate_host);
         let spec = spec.replace("[hosts]", "[hosts]\ncache-d = { address = \"10.0.4.11\", zone = \"d\" }");

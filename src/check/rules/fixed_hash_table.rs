@@ -15,8 +15,11 @@ const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some(option) = server.option("no_hashexpand") else { continue };
-        let power = server.number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
-        let Some(limit) = server.number("memory-limit").and_then(|limit| limit.checked_mul(1 << 20)) else {
+        let power =
+            server.effective_number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
+        let Some(limit) =
+            server.effective_number("memory-limit").and_then(|limit| limit.checked_mul(1 << 20))
+        else {
             continue;
         };
         let bytes_per_bucket =
@@ -26,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         let title = format!(
             "the hash table of `{}` cannot grow beyond {} entries: when memory is full, each holds {} items of 1 kB",
-            server.name(),
+            server.deployment_name(),
             1_i64.checked_shl(u32::try_from(power).unwrap_or(0)).unwrap_or(0),
             bytes_per_bucket >> 10
         );
@@ -34,7 +37,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             Diagnostic::new(RULE, server.span(option), title)
                 .help("remove `no_hashexpand`, or write a larger `hashpower`")
                 .note("measured: chains of 23 items take 36 percent more CPU time")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

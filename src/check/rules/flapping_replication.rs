@@ -7,14 +7,17 @@ use crate::model::{Model, Node, NodeGroup};
 
 rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
-const PING: &str = "repl-ping-replica-period";
+const PING_PERIOD: &str = "repl-ping-replica-period";
 const TIMEOUT: &str = "repl-timeout";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
         let servers = NodeGroup::from_deployment(deployment);
-        if replicates && deployment.complete && !servers.has_invalid(&[PING, TIMEOUT, "config", "profiles"]) {
+        if replicates
+            && deployment.all_nodes_resolved
+            && !servers.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"])
+        {
             diagnostics.extend(check_servers(&servers));
         }
     }
@@ -27,7 +30,7 @@ fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
         nodes.filter_map(move |node| Some((servers.config_for(node).number(name)?, node)))
     };
     // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
-    let (ping, primary) = numbers(PING).max_by_key(|(number, _)| *number)?;
+    let (ping, primary) = numbers(PING_PERIOD).max_by_key(|(number, _)| *number)?;
     let (timeout, replica) = numbers(TIMEOUT).min_by_key(|(number, _)| *number)?;
     if ping < timeout {
         return None;
@@ -38,19 +41,20 @@ fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
         )
     } else {
         format!(
-            "one late ping breaks replication of {servers}: `{TIMEOUT}` and `{PING}` are both {ping} seconds"
+            "one late ping breaks replication of {servers}: `{TIMEOUT}` and `{PING_PERIOD}` are both {ping} seconds"
         )
     };
-    let is_set = |node: &Node, name| node.overrides.get(name).or_else(|| servers.shared.get(name)).is_some();
-    let (node, name, other, other_name) = if is_set(primary, PING) {
-        (primary, PING, replica, TIMEOUT)
+    let is_set =
+        |node: &Node, name| node.overrides.get(name).or_else(|| servers.shared_settings.get(name)).is_some();
+    let (node, name, other, other_name) = if is_set(primary, PING_PERIOD) {
+        (primary, PING_PERIOD, replica, TIMEOUT)
     } else {
-        (replica, TIMEOUT, primary, PING)
+        (replica, TIMEOUT, primary, PING_PERIOD)
     };
-    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).span_or_node(name), title);
+    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(name), title);
     if is_set(other, other_name) {
         diagnostic = diagnostic.related(
-            servers.config_for(other).span_or_node(other_name),
+            servers.config_for(other).setting_or_node_span(other_name),
             format!("`{other_name}` is set here"),
         );
     } else {
@@ -62,7 +66,7 @@ fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     }
     Some(
         diagnostic
-            .help(format!("keep `{PING}` well below `{TIMEOUT}`; the defaults are 10 and 60"))
+            .help(format!("keep `{PING_PERIOD}` well below `{TIMEOUT}`; the defaults are 10 and 60"))
             .note(
                 "the replica disconnects (\"MASTER timeout: no data nor PING received...\") and syncs again",
             )
@@ -76,7 +80,7 @@ mod tests {
     use crate::testing::diagnose;
 
     fn level(config: &str) -> Option<Level> {
-        let spec = super::RULE.failing().spec.replace("repl-ping-replica-period = 120", config);
+        let spec = super::RULE.failing_example().spec.replace("repl-ping-replica-period = 120", config);
         let found = diagnose(&spec);
         assert!(found.len() < 2, "{found:?}");
         found.first().map(|diagnostic| diagnostic.level)

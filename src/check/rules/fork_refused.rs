@@ -22,7 +22,7 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         "2" => "with 2, the kernel reserves as much memory again as the server has, or refuses the fork",
         _ => return None,
     };
-    let forking_servers = machines.on(host).iter().filter(|server| {
+    let forking_servers = machines.on_host(host).iter().filter(|server| {
         let replicates = server.group.deployment.is_some_and(Deployment::has_replicas);
         server.group.deployment.is_some() && (replicates || server.persists() == Some(true))
     });
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn only_servers_that_fork_are_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("= 0 }", "= 2 }")), ["fork-refused"]);
         assert_eq!(rule_names(&spec.replace("= 0 }", "= \"0\" }")), ["fork-refused"]);
         let cache = spec.replace("purpose = \"store\"\n", "").replace("appendonly = true", "save = []");

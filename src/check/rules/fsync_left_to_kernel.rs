@@ -32,11 +32,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `appendfsync no` or `no-appendfsync-on-rewrite yes`, if the server has an append-only file.
 fn disabled_fsync_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    if !server.is("appendonly", true) {
+    if !server.bool_equals("appendonly", true) {
         None
     } else if server.has_flag("appendfsync", "no") {
         server.span("appendfsync")
-    } else if server.is("no-appendfsync-on-rewrite", true) {
+    } else if server.bool_equals("no-appendfsync-on-rewrite", true) {
         server.span("no-appendfsync-on-rewrite")
     } else {
         None
@@ -49,8 +49,9 @@ mod tests {
 
     #[test]
     fn settings_for_rewrites_count_too() {
-        let check_config =
-            |config: &str| rule_names(&super::RULE.failing().spec.replace("appendfsync = \"no\"", config));
+        let check_config = |config: &str| {
+            rule_names(&super::RULE.failing_example().spec.replace("appendfsync = \"no\"", config))
+        };
         assert_eq!(check_config("no-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
         assert_eq!(
             check_config("appendfsync = \"no\"\nno-appendfsync-on-rewrite = true"),
@@ -61,6 +62,9 @@ mod tests {
 
     #[test]
     fn only_stores_and_queues_are_reported() {
-        assert_eq!(rule_names(&super::RULE.failing().spec.replace("purpose = \"store\"\n", "")), [""; 0]);
+        assert_eq!(
+            rule_names(&super::RULE.failing_example().spec.replace("purpose = \"store\"\n", "")),
+            [""; 0]
+        );
     }
 }

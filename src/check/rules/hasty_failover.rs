@@ -1,9 +1,9 @@
 //! Detects failure timeouts so short that a busy but healthy server triggers a failover.
 
-use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
+use crate::check::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
-use crate::model::{Model, NodeGroup, Watch};
+use crate::model::{Model, Monitor, NodeGroup};
 
 rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -17,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
     for (deployment, monitor, _) in monitored_deployments(model) {
-        if let Some((timeout_ms, span)) = sentinel_number(deployment, monitor, DOWN_AFTER) {
+        if let Some((timeout_ms, span)) = numeric_sentinel_setting(deployment, monitor, DOWN_AFTER) {
             let name = &deployment.name.value;
             diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(timeout_ms), Some(monitor), span));
         }
@@ -26,14 +26,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let timeout = |node| {
             Some((
                 servers.config_for(node).configured_integer(NODE_TIMEOUT)?,
-                servers.config_for(node).span_or_node(NODE_TIMEOUT),
+                servers.config_for(node).setting_or_node_span(NODE_TIMEOUT),
             ))
         };
         let mut found: Vec<Diagnostic> = servers
             .nodes
             .iter()
             .filter_map(timeout)
-            .filter_map(|(timeout_ms, span)| check_timeout(NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span))
+            .filter_map(|(timeout_ms, span)| {
+                check_timeout(NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span)
+            })
             .collect();
         found.dedup();
         diagnostics.extend(found);
@@ -44,7 +46,7 @@ fn check_timeout(
     option: &str,
     name: &str,
     timeout_ms: i128,
-    monitor: Option<&Watch>,
+    monitor: Option<&Monitor>,
     span: Span,
 ) -> Option<Diagnostic> {
     let min_ms = if monitor.is_some() { MIN_DOWN_AFTER_MS } else { MIN_NODE_TIMEOUT_MS };
@@ -74,8 +76,9 @@ mod tests {
 
     #[test]
     fn one_second_is_enough() {
-        let timeout =
-            |timeout_ms: u32| rule_names(&super::RULE.passing().spec.replace("= 5000", &format!("= {timeout_ms}")));
+        let timeout = |timeout_ms: u32| {
+            rule_names(&super::RULE.passing_example().spec.replace("= 5000", &format!("= {timeout_ms}")))
+        };
         assert_eq!(timeout(1), ["hasty-failover"]);
         assert_eq!(timeout(999), ["hasty-failover"]);
         assert_eq!(timeout(1000), [""; 0]);

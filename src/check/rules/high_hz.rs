@@ -17,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Above(MAX_HZ),
         title: |servers, hz| format!("{servers} runs its background tasks {hz} times a second"),
         help: "use the default",
-        suggested: 10.into(),
+        suggested_value: 10.into(),
         note: None,
     }
     .check(model, diagnostics);

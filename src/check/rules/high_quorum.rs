@@ -18,7 +18,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         // `does-not-survive` already reports the failure that leaves too few sentinels.
-        if super::does_not_survive::fails(model, deployment) {
+        if super::does_not_survive::is_violated(model, deployment) {
             continue;
         }
         let name = &deployment.name.value;
@@ -49,7 +49,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_quorum(quorum: i64, rest: &str) -> Vec<&'static str> {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{rest}")))
     }
 

@@ -29,7 +29,7 @@ fn check_old_versions(
     host: HostId,
     declared: Span,
 ) -> Option<Diagnostic> {
-    let servers = machines.on(host).iter().filter(|server| server.group.deployment.is_some());
+    let servers = machines.on_host(host).iter().filter(|server| server.group.deployment.is_some());
     let names = deployment_names(servers.filter(|server| !server.supports(SETTING)));
     let host = &model.host(host).name.value;
     (!names.is_empty()).then(|| {
@@ -48,10 +48,10 @@ fn check_disable_thp(
     host: HostId,
     declared: Span,
 ) -> Vec<Diagnostic> {
-    let diagnostics = machines.on(host).iter().filter_map(|server| {
+    let diagnostics = machines.on_host(host).iter().filter_map(|server| {
         let span = server
             .span(SETTING)
-            .filter(|_| server.is(SETTING, false) && server.group.deployment.is_some())?;
+            .filter(|_| server.bool_equals(SETTING, false) && server.group.deployment.is_some())?;
         let title = format!(
             "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
             server.group,
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn later_versions_turn_them_off() {
-        let spec = super::RULE.failing().spec.replace("\"6.0\"", "\"6.2\"");
+        let spec = super::RULE.failing_example().spec.replace("\"6.0\"", "\"6.2\"");
         assert_eq!(rule_names(&spec), [""; 0]);
         assert_eq!(
             rule_names(&spec.replace("maxmemory =", "disable-thp = false\nmaxmemory =")),

@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Above(0),
         title: |servers, seconds| format!("{servers} disconnects clients after {seconds} idle seconds"),
         help: "use the default, and let `tcp-keepalive` find dead connections",
-        suggested: 0.into(),
+        suggested_value: 0.into(),
         note: Some("the next command on a pooled connection then fails"),
     }
     .check(model, diagnostics);

@@ -36,9 +36,9 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
     let user = default_user(deployment)?;
     // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
     // password, so that password does take effect.
-    let inherits_password = user.derived.is_some()
+    let inherits_password = user.derived_from.is_some()
         && deployment.spec.users.is_empty()
-        && deployment.shared.get("requirepass").is_some_and(|shared| shared.value == password.value);
+        && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
     if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
@@ -48,7 +48,7 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
             "the default user is declared here",
             "give the user `default` this password in its ACL rules, then remove this line",
         )
-    } else if user.derived.is_none() {
+    } else if user.derived_from.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `passwords`")
     } else if deployment.spec.users.is_empty() {
         (

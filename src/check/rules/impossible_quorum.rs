@@ -3,24 +3,26 @@
 use crate::check::failover::{majority, sentinel_count};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, SentinelSet, Topology, Watch};
+use crate::model::{Model, Monitor, SentinelSet, Topology};
 
 rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let Some(sentinel_set) = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value) else {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let Some(sentinel_set) =
+            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)
+        else {
             continue;
         };
         let sentinels = sentinel_count(sentinel_set);
-        if is_possible(watch, sentinel_set) {
+        if is_quorum_reachable(monitor, sentinel_set) {
             continue;
         }
-        let (name, quorum) = (&deployment.name.value, watch.quorum.value);
+        let (name, quorum) = (&deployment.name.value, monitor.quorum.value);
         let diagnostic = if quorum < 1 {
             let title = format!("the quorum of `{name}` is {quorum}, but must be 1 or greater");
-            Diagnostic::new(RULE, watch.quorum.span, title)
+            Diagnostic::new(RULE, monitor.quorum.span, title)
                 .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
         } else {
             let title = format!(
@@ -28,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 sentinel_set.name.value
             );
             let hosts = sentinel_set.spec.hosts.as_ref().map_or(sentinel_set.name.span, |hosts| hosts.span);
-            Diagnostic::new(RULE, watch.quorum.span, title)
+            Diagnostic::new(RULE, monitor.quorum.span, title)
                 .related(hosts, "the sentinels")
                 .note("no failover would ever start")
         };
@@ -38,8 +40,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Whether the quorum is at least 1, and no more than the number of sentinels in the sentinel set.
-pub(super) fn is_possible(watch: &Watch, sentinel_set: &SentinelSet) -> bool {
-    usize::try_from(watch.quorum.value).is_ok_and(|quorum| (1..=sentinel_count(sentinel_set)).contains(&quorum))
+pub(super) fn is_quorum_reachable(monitor: &Monitor, sentinel_set: &SentinelSet) -> bool {
+    usize::try_from(monitor.quorum.value)
+        .is_ok_and(|quorum| (1..=sentinel_count(sentinel_set)).contains(&quorum))
 }
 
 #[cfg(test)]
@@ -55,8 +58,9 @@ mod tests {
             (3, "high-quorum"),
             (4, "impossible-quorum"),
         ] {
-            let rules =
-                rule_names(&super::RULE.passing().spec.replace("quorum = 2", &format!("quorum = {quorum}")));
+            let rules = rule_names(
+                &super::RULE.passing_example().spec.replace("quorum = 2", &format!("quorum = {quorum}")),
+            );
             assert_eq!(rules, [expected], "{quorum}");
         }
     }

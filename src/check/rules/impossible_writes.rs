@@ -1,6 +1,6 @@
 //! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
 
-use crate::check::failover::{possible_primaries, replicas_to_write, requires_replicas_to_write};
+use crate::check::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, pluralize};
 use crate::model::{Deployment, Model, NodeGroup, Topology};
@@ -11,7 +11,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model
         .deployments
         .iter()
-        .filter(|deployment| deployment.complete && requires_replicas_to_write(deployment))
+        .filter(|deployment| deployment.all_nodes_resolved && requires_replicas_to_write(deployment))
     {
         diagnostics.append(check_deployment(deployment));
     }
@@ -23,9 +23,9 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replica_count) in possible_primaries(deployment) {
-        let span = servers.config_for(node).span_or_node(SETTING);
-        let required =
-            replicas_to_write(&servers.config_for(node)).and_then(|required| usize::try_from(required).ok());
+        let span = servers.config_for(node).setting_or_node_span(SETTING);
+        let required = min_replicas_to_write(&servers.config_for(node))
+            .and_then(|required| usize::try_from(required).ok());
         let Some(required) =
             required.filter(|required| *required > replica_count && !reported.contains(&span))
         else {
@@ -77,7 +77,7 @@ mod tests {
     fn check_min_replicas(number: u8, rest: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "{}{rest}",
-            super::RULE.failing().spec.replace("write = 3", &format!("write = {number}"))
+            super::RULE.failing_example().spec.replace("write = 3", &format!("write = {number}"))
         ))
     }
 
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn only_nodes_that_can_be_promoted_count() {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         let with_priority = |priority: u8| {
             format!(
                 "{spec}\n[redis.sessions.nodes.cache-c.config]\nmin-replicas-to-write = 3\nreplica-priority = {priority}\n"

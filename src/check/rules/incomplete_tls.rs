@@ -3,7 +3,7 @@
 use crate::check::nodes::tls_errors;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, NodeGroup, SentinelSet, Tls, Topology, Watch};
+use crate::model::{Deployment, Model, Monitor, NodeGroup, SentinelSet, Tls, Topology};
 use crate::servers::value::StartupError;
 use crate::spec::TlsSpec;
 
@@ -22,10 +22,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
     }
     for deployment in &model.deployments {
-        let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let sentinel_set = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value);
-        diagnostics
-            .append(sentinel_set.and_then(|sentinel_set| check_sentinels_agree(deployment, watch, sentinel_set)).into_iter().collect());
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let sentinel_set =
+            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value);
+        diagnostics.append(
+            sentinel_set
+                .and_then(|sentinel_set| check_sentinels_agree(deployment, monitor, sentinel_set))
+                .into_iter()
+                .collect(),
+        );
     }
 }
 
@@ -68,8 +73,10 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
         return diagnostics;
     }
     for (problem, node) in tls_errors(*servers) {
-        let enabling_setting = TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
-        let cause = enabling_setting.map_or(node.span, |name| servers.config_for(node).span_or_node(name));
+        let enabling_setting =
+            TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
+        let cause =
+            enabling_setting.map_or(node.span, |name| servers.config_for(node).setting_or_node_span(name));
         let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
         let diagnostic = match problem {
             StartupError::TlsWithoutCertificate => {
@@ -134,13 +141,14 @@ fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
-        let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).is(name, true));
-        let plaintext_node = servers.nodes.iter().find(|node| !servers.config_for(node).is(name, true));
+        let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).bool_equals(name, true));
+        let plaintext_node =
+            servers.nodes.iter().find(|node| !servers.config_for(node).bool_equals(name, true));
         let (Some(tls_node), Some(plaintext_node)) = (tls_node, plaintext_node) else { continue };
         let title = format!("`{name}` is on for `{}`, but off for `{}`", tls_node.id, plaintext_node.id);
         diagnostics.push(
-            Diagnostic::new(RULE, servers.config_for(plaintext_node).span_or_node(name), title)
-                .related(servers.config_for(tls_node).span_or_node(name), "on here")
+            Diagnostic::new(RULE, servers.config_for(plaintext_node).setting_or_node_span(name), title)
+                .related(servers.config_for(tls_node).setting_or_node_span(name), "on here")
                 .help("remove it, and use one TLS table for all nodes")
                 .owned_by(servers.owner()),
         );
@@ -149,7 +157,11 @@ fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
 }
 
 /// Reports sentinels that use TLS while the servers they monitor do not, or the other way round.
-fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, sentinel_set: &SentinelSet) -> Option<Diagnostic> {
+fn check_sentinels_agree(
+    deployment: &Deployment,
+    monitor: &Monitor,
+    sentinel_set: &SentinelSet,
+) -> Option<Diagnostic> {
     let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
     let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&sentinel_set.tls));
     let both_built_with_tls = deployment.target.build.tls && sentinel_set.target.build.tls;
@@ -172,7 +184,7 @@ fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, sentinel_set: &
     let tls_table = if servers { &deployment.spec.tls } else { &sentinel_set.spec.tls };
     let tls_span =
         tls_table.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
-    let mut diagnostic = Diagnostic::new(RULE, watch.set.span, title).help(help);
+    let mut diagnostic = Diagnostic::new(RULE, monitor.sentinel_set.span, title).help(help);
     if let Some(tls_span) = tls_span {
         diagnostic = diagnostic.related(tls_span, "TLS is declared here");
     }
@@ -218,7 +230,7 @@ mod tests {
     #[test]
     fn a_build_without_tls_is_one_finding() {
         for version in ["6.2", "7.0", "7.2", "8.0"] {
-            let text = super::RULE.passing().spec.replace("7.2", version);
+            let text = super::RULE.passing_example().spec.replace("7.2", version);
             let rules = rule_names(&format!("{text}build = {{ tls = false }}\n"));
             assert_eq!(rules, ["incomplete-tls"], "{version}");
         }

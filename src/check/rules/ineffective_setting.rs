@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
-        for setting in deployment.shared.list().chain(per_node) {
+        for setting in deployment.shared_settings.list().chain(per_node) {
             let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
             // Specs based on a packaged redis.conf are full of lines that only repeat the default.
             if servers.is_default(setting) {
@@ -52,7 +52,7 @@ fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect>
     let directive = setting.directive?;
     if !servers.in_cluster() {
         let is_cluster =
-            servers.nodes.iter().any(|node| servers.config_for(node).is("cluster-enabled", true));
+            servers.nodes.iter().any(|node| servers.config_for(node).bool_equals("cluster-enabled", true));
         let is_cluster_setting =
             directive.group == DirectiveGroup::Cluster && directive.owner == SettingOwner::Operator;
         return (is_cluster_setting && !is_cluster && directive.name != "cluster-enabled").then_some(
@@ -86,7 +86,7 @@ fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect>
 
 fn check_databases(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
     let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
-    if number <= 1 || super::many_databases::is_reported(servers, "databases", number) {
+    if number <= 1 || super::many_databases::reports_database_count(servers, "databases", number) {
         return None;
     }
     let has_cluster_databases = directive(servers.target, "cluster-databases")

@@ -27,8 +27,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "if the servers load it, write `build.modules = [\"json\"]`",
             );
         }
-        let has_no_replicas =
-            deployment.complete && deployment.invalid.is_empty() && !deployment.has_replicas();
+        let has_no_replicas = deployment.all_nodes_resolved
+            && deployment.invalid_settings.is_empty()
+            && !deployment.has_replicas();
         if let Some(waits) = keyspace.spec.wait_for_replica.filter(|waits| waits.value && has_no_replicas) {
             report(waits.span, "waits for a replica, but there is none", "remove it, or add replicas");
         }

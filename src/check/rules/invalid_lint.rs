@@ -3,7 +3,7 @@
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, Spanned, closest_match};
 use crate::model::Model;
-use crate::spec::{Lint, Named};
+use crate::spec::{Lint, NameMap};
 
 rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
 
@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Every `lints` table, with the deployment or sentinel set that it belongs to (`None` for the top-level table).
 pub(in crate::check) fn lint_tables(
     model: &Model,
-) -> impl Iterator<Item = (Option<Owner<&str>>, &Named<Lint>)> {
+) -> impl Iterator<Item = (Option<Owner<&str>>, &NameMap<Lint>)> {
     let deployments = model.deployments.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
     let memcached = model.memcached.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
     let sentinels = model.sentinels.iter().map(|s| (Some(Owner::Sentinels(s.name.as_str())), &s.spec.lints));
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn always_enabled_rules_cannot_be_configured() {
-        let text = super::RULE.passing().spec.replace("unused-host", "port-clash");
+        let text = super::RULE.passing_example().spec.replace("unused-host", "port-clash");
         assert_eq!(rule_names(&text), ["invalid-lint"]);
     }
 }

@@ -11,19 +11,21 @@ rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDe
 const DEFAULT_MEMORY_LIMIT_MB: u32 = 64;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         let limits = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
             .filter_map(|node| node.number("maxmemory"));
         let lowest = limits.filter_map(|limit| u64::try_from(limit).ok()).filter(|limit| *limit > 0).min();
         diagnostics.extend(
-            lowest.and_then(|limit| check_deployment(model, &deployment.name, limit, deployment.primaries())),
+            lowest.and_then(|limit| {
+                check_deployment(model, &deployment.name, limit, deployment.primary_count())
+            }),
         );
     }
-    for deployment in model.memcached.iter().filter(|deployment| deployment.invalid.is_empty()) {
+    for deployment in model.memcached.iter().filter(|deployment| deployment.invalid_settings.is_empty()) {
         let megabytes = deployment.nodes.iter().filter_map(|node| {
             node.overrides
                 .get("memory-limit")
-                .map_or(Some(DEFAULT_MEMORY_LIMIT_MB), |limit| limit.text()?.parse().ok())
+                .map_or(Some(DEFAULT_MEMORY_LIMIT_MB), |limit| limit.first_arg()?.parse().ok())
         });
         let lowest = megabytes.min().map(|megabytes| u64::from(megabytes) << 20);
         diagnostics.extend(

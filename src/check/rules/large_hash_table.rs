@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some((power, span)) = server.explicit_number("hashpower") else { continue };
         let table = u32::try_from(power).ok().and_then(|power| BUCKET_BYTES.checked_shl(power));
         let limit = server
-            .number("memory-limit")
+            .effective_number("memory-limit")
             .and_then(|limit| u64::try_from(limit).ok())
             .map(|limit| limit << 20);
         let (Some(table), Some(limit)) = (table, limit.filter(|limit| *limit > 0)) else { continue };
@@ -25,14 +25,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let title = format!(
             "`hashpower = {power}` makes a hash table of {}, but the items of `{}` may only take {}",
             format_size_rounded(table),
-            server.name(),
+            server.deployment_name(),
             format_size_rounded(limit)
         );
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("remove the line: the table grows by itself")
                 .note("the table does not count towards `memory-limit`")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

@@ -35,7 +35,7 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default() {
-        let enabled = &super::RULE.failing().spec;
+        let enabled = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&enabled.replace("listens-everywhere = \"warn\"", "")), [""; 0]);
         assert_eq!(rule_names(&enabled.replace("\"*\"", "\"10.0.1.11 -::1\"")), [""; 0]);
     }

@@ -37,7 +37,7 @@ mod tests {
     #[test]
     fn a_path_to_the_stream_is_fine() {
         let check_logfile = |file: &str| {
-            rule_names(&super::RULE.failing().spec.replace("\"stdout\"", &format!("\"{file}\"")))
+            rule_names(&super::RULE.failing_example().spec.replace("\"stdout\"", &format!("\"{file}\"")))
         };
         for file in ["/dev/stdout", "/var/log/redis/stdout", "redis.log", ""] {
             assert_eq!(check_logfile(file), [""; 0], "{file}");

@@ -12,11 +12,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some((_, span)) = server.explicit_number("verbose").filter(|(level, _)| *level > 1) else {
             continue;
         };
-        let title = format!("`{}` logs every command with its key", server.name());
+        let title = format!("`{}` logs every command with its key", server.deployment_name());
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("remove the option; to debug, send `verbosity 2` to the server")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

@@ -48,7 +48,7 @@ mod tests {
     use crate::testing::{diagnose, rule_names};
 
     fn check_config(config: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.failing().spec.replace("hz = 1", config))
+        rule_names(&super::RULE.failing_example().spec.replace("hz = 1", config))
     }
 
     #[test]
@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn the_title_says_how_long() {
-        let found = diagnose(&super::RULE.failing().spec);
+        let found = diagnose(&super::RULE.failing_example().spec);
         assert!(found[0].title.ends_with("for 250 ms"), "{}", found[0].title);
     }
 }

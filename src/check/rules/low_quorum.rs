@@ -11,7 +11,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
         let sentinels = sentinel_count(sentinel_set);
         let suggested = majority(sentinels);
-        let is_below_majority = usize::try_from(monitor.quorum.value).is_ok_and(|quorum| (2..suggested).contains(&quorum));
+        let is_below_majority =
+            usize::try_from(monitor.quorum.value).is_ok_and(|quorum| (2..suggested).contains(&quorum));
         if !is_below_majority {
             continue;
         }
@@ -34,7 +35,7 @@ mod tests {
 
     #[test]
     fn quorums_from_two_up_to_the_majority_are_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let check_quorum =
             |quorum: i64| rule_names(&spec.replace("quorum = 2", &format!("quorum = {quorum}")));
         assert_eq!(check_quorum(1), ["quorum-of-one"]);
@@ -44,7 +45,7 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let (spec, _) = spec.split_once("\n[lints]").unwrap();
         assert_eq!(rule_names(spec), [""; 0]);
     }

@@ -1,9 +1,9 @@
 //! Detects a host or zone that holds so many sentinels or cluster primaries that its failure leaves no majority for a
 //! failover.
 
-use crate::check::access::{Reach, address_reach};
+use crate::check::access::{Reachability, address_reachability};
 use crate::check::failover::{
-    FailureDomain, FaultTolerance, GroupsByHost, MIN_SENTINELS, can_be_primary, can_be_promoted,
+    FailureDomain, FaultTolerance, MIN_SENTINELS, ReplicationGroupsByHost, can_be_primary, can_be_promoted,
     failure_domains, fault_tolerance, majority, sentinel_hosts_span,
 };
 use crate::check::nodes::sentinel_set;
@@ -15,7 +15,7 @@ use crate::spec::Survives;
 rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -26,12 +26,16 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     if tolerance == FaultTolerance::Nothing {
         return None;
     }
-    let groups = GroupsByHost::new(deployment);
+    let groups = ReplicationGroupsByHost::new(deployment);
     let check_domains = |kind: Survives| {
         failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
-            Topology::Sentinel { watch, .. } => {
-                check_sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, tolerance)
-            }
+            Topology::Sentinel { monitor, .. } => check_sentinels(
+                deployment,
+                sentinel_set(model, &monitor.sentinel_set)?,
+                domain,
+                kind,
+                tolerance,
+            ),
             // Deployments that declare `survives` are left to the rule `does-not-survive`.
             Topology::Cluster { shards } if tolerance == FaultTolerance::Undeclared => {
                 check_single_machine(model, deployment, domain, kind)
@@ -64,7 +68,7 @@ fn check_sentinels(
         Some(node) if has_candidate_elsewhere && tolerance == FaultTolerance::Undeclared => (
             format!(
                 "{} takes down {count_in_domain} of {total} sentinels and `{}` of `{name}`, so there is no failover",
-                domain.failure(),
+                domain.describe_failure(),
                 node.id
             ),
             "without them, no replica elsewhere is promoted",
@@ -72,7 +76,7 @@ fn check_sentinels(
         None => (
             format!(
                 "{} takes down {count_in_domain} of {total} sentinels, so `{name}` has no failover until they are back",
-                domain.failure()
+                domain.describe_failure()
             ),
             "the primary keeps working unless it fails too",
         ),
@@ -94,7 +98,7 @@ fn check_single_machine(
     let host = deployment.nodes.first()?.host;
     let is_single_machine =
         kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
-    if !is_single_machine || address_reach(model.machine(host)) == Reach::Host {
+    if !is_single_machine || address_reachability(model.machine_address(host)) == Reachability::Host {
         return None;
     }
     let (name, host) = (&deployment.name.value, &model.host(host).name.value);
@@ -111,7 +115,7 @@ fn hosts_span(deployment: &Deployment) -> Span {
 fn check_primaries(
     deployment: &Deployment,
     shards: &[Shard],
-    groups: &GroupsByHost<'_>,
+    groups: &ReplicationGroupsByHost<'_>,
     domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
@@ -129,7 +133,7 @@ fn check_primaries(
     let name = &deployment.name.value;
     let title = format!(
         "{} takes down {count_in_domain} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
-        domain.failure()
+        domain.describe_failure()
     );
     let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help(format!(
@@ -161,7 +165,7 @@ mod tests {
     }
 
     fn sentinels(hosts: &str, zones: [&str; 3], more: &str) -> Vec<String> {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         let mut spec =
             spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", &format!("hosts = {hosts}"));
         for (old, new) in ["a", "b", "c"].iter().zip(zones) {
@@ -202,7 +206,8 @@ mod tests {
 
     #[test]
     fn sentinels_on_a_host_of_their_own_count_too() {
-        let spec = super::RULE.passing().spec.replace(THREE_HOSTS, "[\"watch\", \"watch\", \"watch\"]");
+        let spec =
+            super::RULE.passing_example().spec.replace(THREE_HOSTS, "[\"watch\", \"watch\", \"watch\"]");
         let spec = spec.replace("[hosts]", "[hosts]\nwatch = { address = \"10.0.9.1\", zone = \"a\" }");
         let found = titles(&spec);
         assert_eq!(found.len(), 1, "{found:?}");

@@ -13,7 +13,7 @@ rule!("many-databases", group: Settings, level: Warning, enabled: ByDefault, nee
 /// This many empty databases take 50 to 400 MB, or delay startup by seconds.
 const THRESHOLD: i128 = 100_000;
 /// The threshold for versions that allocate databases on first use. Scanning this many takes a tenth of a CPU.
-const LAZY_THRESHOLD: i128 = 10_000_000;
+const LAZY_ALLOCATION_THRESHOLD: i128 = 10_000_000;
 
 /// The database count at or above which a directive is reported, and a note on the measured cost.
 struct DatabaseLimit {
@@ -29,7 +29,7 @@ fn limits(servers: &NodeGroup<'_>) -> [DatabaseLimit; 2] {
     let databases = if allocates_lazily {
         DatabaseLimit {
             name: "databases",
-            threshold: LAZY_THRESHOLD,
+            threshold: LAZY_ALLOCATION_THRESHOLD,
             note: "each empty one takes 8 bytes, and the server keeps scanning all of them: ten million take a tenth of a CPU on an idle Valkey 9.1",
         }
     } else {
@@ -50,13 +50,13 @@ fn limits(servers: &NodeGroup<'_>) -> [DatabaseLimit; 2] {
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         for limit in limits(&servers) {
-            diagnostics.append(too_many(&servers, &limit));
+            diagnostics.append(check_database_count(&servers, &limit));
         }
     }
 }
 
 /// Whether this rule reports the directive `name` when it is set to `number`. Lets other rules avoid a duplicate.
-pub(super) fn is_reported(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
+pub(super) fn reports_database_count(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
     let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
@@ -65,11 +65,11 @@ pub(super) fn is_reported(servers: &NodeGroup<'_>, name: &str, number: i128) -> 
 }
 
 /// Reports one finding per spec line that sets the count.
-fn too_many(servers: &NodeGroup<'_>, limit: &DatabaseLimit) -> Diagnostics {
+fn check_database_count(servers: &NodeGroup<'_>, limit: &DatabaseLimit) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let violation_span = |server: &EffectiveConfig<'_>| {
         let number = server.configured_integer(limit.name)?;
-        is_reported(servers, limit.name, number).then(|| server.span_or_node(limit.name))
+        reports_database_count(servers, limit.name, number).then(|| server.setting_or_node_span(limit.name))
     };
     for (span, nodes) in group_by_span(*servers, violation_span) {
         let Some(number) = nodes.first().and_then(|server| server.configured_integer(limit.name)) else {

@@ -27,11 +27,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
             for server in shard.iter().map(|node| servers.config_for(node)) {
-                let span = server.span_or_node("maxmemory");
+                let span = server.setting_or_node_span("maxmemory");
                 if reported.contains(&span) {
                     continue;
                 }
-                if let Some(diagnostic) = too_small(deployment, &server, shard.len() > 1) {
+                if let Some(diagnostic) = shortfall_diagnostic(deployment, &server, shard.len() > 1) {
                     reported.push(span);
                     diagnostics.push(diagnostic);
                 }
@@ -55,7 +55,7 @@ fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryS
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }
 
-fn too_small(
+fn shortfall_diagnostic(
     deployment: &Deployment,
     server: &EffectiveConfig<'_>,
     has_replicas: bool,
@@ -63,7 +63,7 @@ fn too_small(
     let MemoryShortfall { limit, baseline, backlog } = shortfall(server, has_replicas)?;
     let needed = baseline.saturating_add(backlog);
     let name = &deployment.name.value;
-    let span = server.span_or_node("maxmemory");
+    let span = server.setting_or_node_span("maxmemory");
     let reason = if limit < baseline {
         "an empty server uses more".to_owned()
     } else {

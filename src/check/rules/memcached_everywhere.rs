@@ -1,6 +1,6 @@
 //! Detects a memcached that listens on all interfaces without authentication.
 
-use crate::check::access::Reach;
+use crate::check::access::Reachability;
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,17 +10,20 @@ rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefau
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
-        let Some(listen) = server.listens_everywhere() else { continue };
-        if server.reach(model) == Some(Reach::Internet) {
+        let Some(listen) = server.wildcard_listen_option() else { continue };
+        if server.reachability(model) == Some(Reachability::Internet) {
             continue;
         }
         let host = model.host(server.node.host);
-        let title = format!("`{}` needs no login and listens on every network of its hosts", server.name());
+        let title = format!(
+            "`{}` needs no login and listens on every network of its hosts",
+            server.deployment_name()
+        );
         diagnostics.push(
             Diagnostic::new(RULE, server.span(listen), title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")
                 .help("remove `listen`, or list the addresses you need")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

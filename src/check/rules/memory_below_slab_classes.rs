@@ -21,13 +21,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         };
         let title = format!(
             "`memory-limit = {megabytes}` of `{}` is less than the first pages of its {classes} slab classes take",
-            server.name()
+            server.deployment_name()
         );
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help(format!("write more than {classes} megabytes; 64 is the default"))
                 .note(format!("each class gets a first page of 1 MB regardless of the limit, up to {classes} MB in total, but then no second one"))
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }
@@ -38,10 +38,10 @@ fn slab_class_count(server: &MemcachedServer<'_>) -> Option<i64> {
         return None;
     }
     let factor: f64 = match server.option("slab-growth-factor") {
-        Some(option) => option.text()?.parse().ok()?,
+        Some(option) => option.first_arg()?.parse().ok()?,
         None => server.facts("slab-growth-factor")?.default?.parse().ok()?,
     };
-    let min_size = i32::try_from(server.number("slab-min-size")?).ok()?;
+    let min_size = i32::try_from(server.effective_number("slab-min-size")?).ok()?;
     let max_chunk_size = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
     let (mut size, mut classes) = (ITEM_HEADER_BYTES + f64::from(min_size), 1);
     while classes < MAX_SLAB_CLASSES && size < max_chunk_size / factor {

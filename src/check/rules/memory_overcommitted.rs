@@ -13,9 +13,9 @@ const MAX_RELATED_SPANS: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
-    for (footprint, others) in group_identical(exceeded) {
+    for (footprint, others) in group_identical_machines(exceeded) {
         let host = &model.host(footprint.host).name.value;
-        let (available, needed) = (footprint.memory.value, footprint.sum(MemoryUse::is_declared));
+        let (available, needed) = (footprint.host_memory.value, footprint.sum(MemoryUse::is_declared));
         let title = format!(
             "`{host}` has {} of memory, but the limits of its servers add up to {}",
             format_size_rounded(available),
@@ -43,15 +43,17 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Whether the declared limits alone exceed the memory of the machine.
 pub(super) fn is_overcommitted(footprint: &Footprint<'_>) -> bool {
-    footprint.sum(MemoryUse::is_declared) > footprint.memory.value
+    footprint.sum(MemoryUse::is_declared) > footprint.host_memory.value
 }
 
 /// Groups machines with the same memory and servers, as (first, others).
-pub(super) fn group_identical(footprints: Vec<Footprint<'_>>) -> Vec<(Footprint<'_>, Vec<Footprint<'_>>)> {
+pub(super) fn group_identical_machines(
+    footprints: Vec<Footprint<'_>>,
+) -> Vec<(Footprint<'_>, Vec<Footprint<'_>>)> {
     let mut groups: Vec<(Footprint<'_>, Vec<Footprint<'_>>)> = Vec::new();
     for footprint in footprints {
         let same = |first: &Footprint<'_>| {
-            (first.memory.value, &first.items) == (footprint.memory.value, &footprint.items)
+            (first.host_memory.value, &first.items) == (footprint.host_memory.value, &footprint.items)
         };
         match groups.iter_mut().find(|(first, _)| same(first)) {
             Some((_, others)) => others.push(footprint),
@@ -69,7 +71,7 @@ pub(super) fn machine_diagnostic(
     others: &[Footprint<'_>],
     title: String,
 ) -> Diagnostic {
-    let mut diagnostic = Diagnostic::new(rule, footprint.memory.span, title);
+    let mut diagnostic = Diagnostic::new(rule, footprint.host_memory.span, title);
     let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
     if !names.is_empty() {
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&names)));

@@ -22,8 +22,8 @@ fn check_deployment(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     })?;
     let title = format!("`{MIN_REPLICAS}` of {servers} has no effect: `{MAX_LAG}` is 0");
     Some(
-        Diagnostic::new(RULE, servers.config_for(node).span_or_node(MAX_LAG), title)
-            .related(servers.config_for(node).span_or_node(MIN_REPLICAS), "this has no effect")
+        Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(MAX_LAG), title)
+            .related(servers.config_for(node).setting_or_node_span(MIN_REPLICAS), "this has no effect")
             .suggest(format!("remove `{MIN_REPLICAS}`, or use the default"), MAX_LAG, 10)
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
             .owned_by(servers.owner()),
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn only_a_lag_of_0_disables_the_check() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("lag = 0", "lag = 1")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("write = 1", "write = 0")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("write = 1", "write = \"one\"")), ["invalid-value"]);

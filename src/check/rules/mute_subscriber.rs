@@ -16,7 +16,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if deployment.allows_all_channels_by_default() {
             continue;
         }
-        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
     }
 }

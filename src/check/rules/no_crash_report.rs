@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Off,
         title: |servers, _| format!("{servers} writes no report when it crashes"),
         help: "use the default",
-        suggested: true.into(),
+        suggested_value: true.into(),
         note: None,
     }
     .check(model, diagnostics);

@@ -15,14 +15,16 @@ const BASE_FDS: i64 = 3;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let limit = server.explicit_number("conn-limit");
-        let (Some((limit, span)), Some(threads)) = (limit, server.number("threads")) else { continue };
+        let (Some((limit, span)), Some(threads)) = (limit, server.effective_number("threads")) else {
+            continue;
+        };
         let needed = threads.saturating_mul(FDS_PER_WORKER).saturating_add(BASE_FDS);
         if limit >= needed {
             continue;
         }
         let title = format!(
             "`conn-limit = {limit}` of `{}` is too low for its own files: {threads} workers need about {needed}",
-            server.name()
+            server.deployment_name()
         );
         let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
@@ -30,7 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(option) = server.option("threads") {
             diagnostic = diagnostic.related(server.span(option), "the workers");
         }
-        diagnostics.push(diagnostic.owned_by(server.name()));
+        diagnostics.push(diagnostic.owned_by(server.deployment_name()));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
 
-use crate::check::access::{Reach, reach};
+use crate::check::access::{Reachability, node_reachability};
 use crate::check::rule;
 use crate::check::threshold::{Condition, Threshold};
 use crate::diagnostic::Diagnostics;
@@ -15,12 +15,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("{servers} never closes the connections of clients that are gone"),
         help: "use the default",
-        suggested: 300.into(),
+        suggested_value: 300.into(),
         note: Some("they stay open until the server restarts, and count towards `maxclients`"),
     }
     .check_where(model, diagnostics, |server| {
         // The kernel closes the connections of local clients.
-        let local_only = reach(model, server.group.shared, server.node) == Some(Reach::Host);
+        let local_only =
+            node_reachability(model, server.group.shared_settings, server.node) == Some(Reachability::Host);
         server.number("timeout") == Some(0) && !local_only
     });
 }
@@ -31,15 +32,17 @@ mod tests {
 
     #[test]
     fn an_idle_timeout_is_enough() {
-        let check_with =
-            |config: &str| rule_names(&super::RULE.failing().spec.replace("tcp-keepalive = 0", config));
+        let check_with = |config: &str| {
+            rule_names(&super::RULE.failing_example().spec.replace("tcp-keepalive = 0", config))
+        };
         assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 600"), [""; 0]);
         assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 0"), ["no-keepalive"]);
     }
 
     #[test]
     fn clients_on_the_same_host_do_not_matter() {
-        let local = |address: &str| rule_names(&super::RULE.failing().spec.replace("10.0.1.11", address));
+        let local =
+            |address: &str| rule_names(&super::RULE.failing_example().spec.replace("10.0.1.11", address));
         assert_eq!(local("127.0.0.1"), [""; 0]);
         assert_eq!(local("10.0.2.11"), ["no-keepalive"]);
     }

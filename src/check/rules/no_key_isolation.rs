@@ -1,6 +1,6 @@
 //! Detects several application users who can all write every key.
 
-use crate::check::access::{has_invalid_auth_settings, short_list};
+use crate::check::access::{abbreviated_quoted_list, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, User};
@@ -14,13 +14,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let writes = permissions.allows("set", None)
                 || permissions.allows("hset", None)
                 || permissions.allows("del", None);
-            let application = user.derived.is_none() && user.complete && permissions.enabled;
+            let application = user.derived_from.is_none() && user.rules_valid && permissions.enabled;
             application && writes && permissions.root.all_keys && !permissions.root.has_all_commands()
         };
         let users: Vec<&User> = deployment.users.iter().filter(writes_all_keys).collect();
         let [first, second, ..] = users.as_slice() else { continue };
         let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
-        let title = format!("{} can write each other's keys", short_list(&names));
+        let title = format!("{} can write each other's keys", abbreviated_quoted_list(&names));
         diagnostics.push(
             Diagnostic::new(RULE, second.name.span, title)
                 .related(first.name.span, "this user too")
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn readers_and_admins_do_not_count() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replacen(" +@write", "", 1)), [""; 0]);
         assert_eq!(rule_names(&spec.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
     }

@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("{servers} does not record what slowed it down"),
         help: "record events of 100 milliseconds or more",
-        suggested: 100.into(),
+        suggested_value: 100.into(),
         note: Some("without these events, `LATENCY DOCTOR` has no data"),
     }
     .check(model, diagnostics);

@@ -13,7 +13,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
         // Deployments that declare `survives` are left to the rule `does-not-survive`.
         let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if !deployment.complete || declares_survives || servers.has_invalid(&inputs) {
+        if !deployment.all_nodes_resolved || declares_survives || servers.has_invalid(&inputs) {
             continue;
         }
         diagnostics.extend(match &deployment.topology {
@@ -54,7 +54,7 @@ fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Di
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
     Some(suggest_survives_nothing(
-        Diagnostic::new(RULE, servers.config_for(first).span_or_node("replica-priority"), title)
+        Diagnostic::new(RULE, servers.config_for(first).setting_or_node_span("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
             .owned_by(name),
@@ -77,10 +77,14 @@ fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Dia
         )
     };
     Some(suggest_survives_nothing(
-        Diagnostic::new(RULE, servers.config_for(first).span_or_node("cluster-replica-no-failover"), title)
-            .help("remove it from a replica of each shard")
-            .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
-            .owned_by(name),
+        Diagnostic::new(
+            RULE,
+            servers.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
+            title,
+        )
+        .help("remove it from a replica of each shard")
+        .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
+        .owned_by(name),
     ))
 }
 
@@ -101,7 +105,7 @@ mod tests {
 
     #[test]
     fn sentinels_need_a_replica_they_can_promote() {
-        let (fails, passes) = (&super::RULE.failing().spec, &super::RULE.passing().spec);
+        let (fails, passes) = (&super::RULE.failing_example().spec, &super::RULE.passing_example().spec);
         let without_replicas = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
         let (without_replicas, _) = without_replicas.split_once("\n[redis.sessions.nodes").unwrap();
         assert_eq!(rule_names(without_replicas), FOUND);

@@ -52,7 +52,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_config(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
-        let spec = super::RULE.failing().spec.replace("slowlog-log-slower-than = -1", config);
+        let spec = super::RULE.failing_example().spec.replace("slowlog-log-slower-than = -1", config);
         rule_names(
             &spec.replace("redis.", &format!("{engine}.")).replace("\"7.2\"", &format!("\"{version}\"")),
         )

@@ -60,7 +60,7 @@ fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
 fn may_set_ttl(deployment: &Deployment) -> bool {
     let modules = deployment.target.build.modules != Modules::NONE;
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let incomplete = deployment.users.iter().any(|user| !user.complete);
+    let incomplete = deployment.users.iter().any(|user| !user.rules_valid);
     let is_allowed = || {
         deployment.users.iter().any(|user| {
             let permissions = deployment.permissions(user);
@@ -77,7 +77,8 @@ mod tests {
     const FOUND: [&str; 1] = ["nothing-expires"];
 
     fn check_acl(rules: &str, more: &str) -> Vec<&'static str> {
-        let spec = super::RULE.failing().spec.replace("~cart:* +@hash +@connection -@dangerous", rules);
+        let spec =
+            super::RULE.failing_example().spec.replace("~cart:* +@hash +@connection -@dangerous", rules);
         rule_names(&format!("{spec}{more}"))
     }
 
@@ -99,7 +100,7 @@ mod tests {
 
     #[test]
     fn without_users_any_client_can_set_a_ttl() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let users = spec.find("[redis.carts.users.app]").unwrap();
         assert!(!rule_names(&spec[..users]).contains(&FOUND[0]));
     }

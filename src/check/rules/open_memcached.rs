@@ -1,6 +1,6 @@
 //! Detects a memcached that anyone on its network can use without authentication.
 
-use crate::check::access::Reach;
+use crate::check::access::Reachability;
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -13,7 +13,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let name = &server.deployment.name;
         // Other rules report servers that are open to more than one network.
-        let is_on_one_network = server.reach(model) == Some(Reach::Network) && server.listens_everywhere().is_none();
+        let is_on_one_network = server.reachability(model) == Some(Reachability::Network)
+            && server.wildcard_listen_option().is_none();
         if !is_on_one_network || reported.contains(&name.span) {
             continue;
         }
@@ -56,7 +57,8 @@ mod tests {
                 "listen = {{ override = \"10.0.1.11,{listen}\" }}\nenable-ssl = true\nssl_verify_mode = 2\n\
                  ssl_chain_cert = \"/c\"\nssl_key = \"/k\""
             );
-            let spec = super::RULE.passing().spec.replace("auth-file = \"/etc/memcached.auth\"", &config);
+            let spec =
+                super::RULE.passing_example().spec.replace("auth-file = \"/etc/memcached.auth\"", &config);
             rule_names(&spec.replace("hosts = [\"cache-a\"]", "hosts = [\"cache-a\"]\nbuild.tls = true"))
         };
         assert_eq!(check("notls:127.0.0.1:11212"), [""; 0]);

@@ -1,6 +1,6 @@
 //! Detects sentinels that other hosts can reach and control without authentication.
 
-use crate::check::access::{Reach, reach};
+use crate::check::access::{Reachability, node_reachability};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Owner};
 use crate::model::{Model, Origin};
@@ -10,7 +10,9 @@ rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: R
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
     for sentinel_set in &model.sentinels {
-        if sentinel_set.tls.is_some() || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid.contains(*name)) {
+        if sentinel_set.tls.is_some()
+            || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid_settings.contains(*name))
+        {
             continue;
         }
         let requires_auth = |node: &crate::model::Node| {
@@ -18,12 +20,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             // password.
             let is_explicit =
                 |setting: &&crate::model::Setting| !matches!(setting.origin, Origin::Derived(..));
-            sentinel_set.settings(node)
+            sentinel_set
+                .settings(node)
                 .filter(is_explicit)
                 .any(|setting| AUTH_DIRECTIVES.contains(&setting.name.as_str()))
         };
         let open = sentinel_set.nodes.iter().find(|node| {
-            reach(model, &sentinel_set.shared, node).is_some_and(|reach| reach > Reach::Host) && !requires_auth(node)
+            node_reachability(model, &sentinel_set.shared_settings, node)
+                .is_some_and(|reach| reach > Reachability::Host)
+                && !requires_auth(node)
         });
         let Some(node) = open else { continue };
         let name = &sentinel_set.name.value;
@@ -44,7 +49,7 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default_and_silent_on_one_host() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("open-sentinels = \"warn\"", "")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("10.0.", "127.0.")), [""; 0]);
         let observer = "[sentinels.main]\nobserver = { user = \"drift\", password = { env = \"O\" } }\n";

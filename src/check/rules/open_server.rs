@@ -1,8 +1,8 @@
 //! Detects a Redis or Valkey server that other hosts can use without a password or client certificate.
 
 use crate::check::access::{
-    Authentication, DEFAULT_USER, Reach, authentication, default_user, has_invalid_auth_settings,
-    is_harmless, is_protected, reach, requires_client_certificate,
+    Authentication, DEFAULT_USER, Reachability, authentication, default_user, has_invalid_auth_settings,
+    is_harmless, node_reachability, protected_mode_applies, requires_client_certificate,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span};
@@ -17,8 +17,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let is_tls_known =
-        !["port", "tls-port", "tls-auth-clients"].iter().any(|name| deployment.invalid.contains(*name));
+    let is_tls_known = !["port", "tls-port", "tls-auth-clients"]
+        .iter()
+        .any(|name| deployment.invalid_settings.contains(*name));
     let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
     // The spec asks for TLS, but the build lacks it. Once that is fixed, the server might require client certificates.
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
@@ -27,28 +28,28 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     }
     let is_open = |node: &&Node| {
         authentication(deployment, node) == Authentication::NotRequired
-            && !is_protected(deployment, node)
+            && !protected_mode_applies(deployment, node)
             && !requires_client_certificate(deployment, node)
     };
     let reachable = deployment.nodes.iter().filter(is_open).filter_map(|node| {
-        let reach = reach(model, &deployment.shared, node)?;
-        (reach > Reach::Host).then_some((reach, node))
+        let reach = node_reachability(model, &deployment.shared_settings, node)?;
+        (reach > Reachability::Host).then_some((reach, node))
     });
     let (reach, node) = reachable.max_by_key(|(reach, _)| *reach)?;
     let name = &deployment.name.value;
-    let title = if reach == Reach::Internet {
+    let title = if reach == Reachability::Internet {
         format!("`{name}` is open to the internet without a password")
     } else {
         format!("anyone who can reach `{name}` can use it without a password")
     };
     let host = model.host(node.host);
-    let (span, label, note) = cause(deployment, node);
+    let (span, label, note) = why_unprotected(deployment, node);
     let mut diagnostic = Diagnostic::new(RULE, span, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
         .help(auth_help(model, deployment))
         .note(note);
-    if reach == Reach::Internet {
+    if reach == Reachability::Internet {
         diagnostic.level = Level::Error;
     }
     Some(diagnostic.owned_by(name))
@@ -68,7 +69,7 @@ fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
 }
 
 /// Why protected mode does not help: the span, a label for it, and a note.
-fn cause(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
+fn why_unprotected(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
     let protected = deployment.setting(node, "protected-mode");
     let disabled_span = protected
         .filter(|_| protected_mode_disabled(deployment, node))

@@ -1,6 +1,6 @@
 //! Detects a memcached UDP port that other hosts can reach, and abuse for amplification attacks.
 
-use crate::check::access::Reach;
+use crate::check::access::Reachability;
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
@@ -13,19 +13,22 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
         };
-        let Some(reach) = server.reach(model).filter(|reach| *reach > Reach::Host) else { continue };
+        let Some(reach) = server.reachability(model).filter(|reach| *reach > Reachability::Host) else {
+            continue;
+        };
         // With a conflicting option memcached does not start, which `contradictory-settings` reports.
         let conflicts = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
         if conflicts.iter().any(|other| server.option(other).is_some()) {
             continue;
         }
-        let clients = if reach == Reach::Internet { "the internet" } else { "other hosts" };
-        let title = format!("`{}` answers UDP requests from {clients} on port {port}", server.name());
+        let clients = if reach == Reachability::Internet { "the internet" } else { "other hosts" };
+        let title =
+            format!("`{}` answers UDP requests from {clients} on port {port}", server.deployment_name());
         let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help("remove `udp-port`")
             .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
-            .owned_by(server.name());
-        if reach == Reach::Internet {
+            .owned_by(server.deployment_name());
+        if reach == Reachability::Internet {
             diagnostic.level = Level::Error;
         }
         diagnostics.push(diagnostic);

@@ -1,8 +1,8 @@
 //! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
 use crate::check::access::{
-    DEFAULT_USER, Reach, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
-    password_syntax, reach, requires_client_certificate,
+    DEFAULT_USER, Reachability, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
+    node_reachability, password_syntax, requires_client_certificate,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -14,10 +14,12 @@ rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: S
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let reachable = deployment.nodes.iter().any(|node| {
-            let is_remote = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
+            let is_remote = node_reachability(model, &deployment.shared_settings, node)
+                .is_some_and(|reach| reach > Reachability::Host);
             is_remote && !requires_client_certificate(deployment, node)
         });
-        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         if reachable {
             diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
         }

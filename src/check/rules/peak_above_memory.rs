@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::memory_overcommitted::{group_identical, is_overcommitted, machine_diagnostic};
+use super::memory_overcommitted::{group_identical_machines, is_overcommitted, machine_diagnostic};
 use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostics, quoted_list};
@@ -15,12 +15,12 @@ rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, ne
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let every_memory_use = |_: MemoryUse| true;
     let exceeded = footprints(model).into_iter().filter(|footprint| {
-        let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.memory.value;
-        peak_exceeds_memory && footprint.unlimited.is_empty() && !is_overcommitted(footprint)
+        let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.host_memory.value;
+        peak_exceeds_memory && footprint.unlimited_deployments.is_empty() && !is_overcommitted(footprint)
     });
-    for (footprint, others) in group_identical(exceeded.collect()) {
+    for (footprint, others) in group_identical_machines(exceeded.collect()) {
         let host = &model.host(footprint.host).name.value;
-        let (available, needed) = (footprint.memory.value, footprint.sum(every_memory_use));
+        let (available, needed) = (footprint.host_memory.value, footprint.sum(every_memory_use));
         let title = format!(
             "`{host}` has {} of memory, but its servers may need {} when they are full and save",
             format_size_rounded(available),
@@ -32,7 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 format_size_rounded(needed - available)
             ))
             .note(format!("what counts:\n{}", footprint.table(every_memory_use)));
-        let unknown = without_write_rate(&footprint);
+        let unknown = deployments_without_write_rate(&footprint);
         if !unknown.is_empty() {
             let note = format!(
                 "`write-rate` of {} is not declared, so this assumes that a save copies a quarter of the data",
@@ -45,7 +45,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The deployments that do not declare their write rate.
-fn without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
+fn deployments_without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
     let guessed = footprint.items.iter().filter(|item| item.kind == MemoryUse::AssumedCopyOnWrite);
     let owners: BTreeSet<&str> = guessed.map(|item| item.owner).collect();
     owners.into_iter().collect()
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn the_note_has_a_table_of_memory_terms() {
-        let diagnostics = diagnose(&super::RULE.failing().spec);
+        let diagnostics = diagnose(&super::RULE.failing_example().spec);
         assert_eq!(
             diagnostics[0].notes[0],
             "what counts:\n\

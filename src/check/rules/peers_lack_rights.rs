@@ -2,7 +2,7 @@
 
 use super::undone_rule;
 use crate::check::access::{
-    DEFAULT_USER, format_acl_rule, has_invalid_auth_settings, has_unmanaged_users, short_list,
+    DEFAULT_USER, abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings, has_unmanaged_users,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
@@ -38,7 +38,7 @@ const HELLO_CHANNEL: &str = "__sentinel__:hello";
 /// Replicas or sentinels that log in to the servers of a deployment.
 struct PeerLogin<'m> {
     /// The start of a message, such as "the replicas of `s` log". Callers continue it with "in as" and the user name.
-    subject: String,
+    message_prefix: String,
     /// The user they log in as, and where it is set.
     user: Spanned<&'m str>,
     required_commands: &'static [RequiredCommand],
@@ -49,21 +49,28 @@ struct PeerLogin<'m> {
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        diagnostics.extend(peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
+        diagnostics
+            .extend(logins_of_peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
     }
 }
 
 /// The peers that log in to the servers of a deployment, as far as their users are known.
-fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
+fn logins_of_peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
     let has_known_peers = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
-    let peer_logins = has_known_peers.then(|| [replicas(deployment), sentinels(model, deployment)]);
+    let peer_logins =
+        has_known_peers.then(|| [login_of_replicas(deployment), login_of_sentinels(model, deployment)]);
     peer_logins.into_iter().flatten().flatten()
 }
 
 /// Whether the ACL rule `rule` grants a command that replicas or sentinels need, and a later ACL rule revokes it.
 /// `peers-lack-rights` reports that case, so `undone-rule` skips it.
-pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
+pub(super) fn is_revoked_peer_command(
+    model: &Model,
+    deployment: &Deployment,
+    user: &User,
+    rule: &AclRule,
+) -> bool {
     let AclRule::Command { allow: true, name, sub } = rule else { return false };
     let permissions = deployment.permissions(user);
     let is_revoked = |(needed, needed_sub): &RequiredCommand| {
@@ -71,12 +78,12 @@ pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, r
             && (sub.is_none() || sub.as_deref() == *needed_sub)
             && !permissions.allows(needed, *needed_sub)
     };
-    let mut logins = peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
+    let mut logins = logins_of_peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
     permissions.enabled && logins.any(|peer| peer.required_commands.iter().any(is_revoked))
 }
 
-fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
-    if deployment.nodes.len() < 2 || deployment.invalid.iter().any(|name| name.ends_with("user")) {
+fn login_of_replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
+    if deployment.nodes.len() < 2 || deployment.invalid_settings.iter().any(|name| name.ends_with("user")) {
         return None;
     }
     let name = &deployment.name.value;
@@ -91,7 +98,7 @@ fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
         _ => Spanned::new(DEFAULT_USER, password.origin.span()?),
     };
     Some(PeerLogin {
-        subject: format!("the replicas of `{name}` log"),
+        message_prefix: format!("the replicas of `{name}` log"),
         user,
         required_commands: &REPLICA_COMMANDS,
         needs_hello_channel: false,
@@ -100,15 +107,16 @@ fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
     })
 }
 
-fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
-    let Topology::Sentinel { watch, .. } = &deployment.topology else { return None };
-    let sentinel_set = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value)?;
-    if sentinel_set.invalid.iter().any(|name| name.starts_with("auth")) {
+fn login_of_sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
+    let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+    let sentinel_set =
+        model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)?;
+    if sentinel_set.invalid_settings.iter().any(|name| name.starts_with("auth")) {
         return None;
     }
-    let lookup = |option: &str| watch.settings.get(option);
-    let explicit =
-        lookup("auth-user").and_then(|setting| Some(Spanned::new(setting.text()?, setting.origin.span()?)));
+    let lookup = |option: &str| monitor.settings.get(option);
+    let explicit = lookup("auth-user")
+        .and_then(|setting| Some(Spanned::new(setting.first_arg()?, setting.origin.span()?)));
     let from_auth = || {
         let auth = sentinel_set.auth.as_ref()?;
         let default_login = Spanned::new(DEFAULT_USER, auth.password.span);
@@ -116,7 +124,7 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
     };
     let password = || Some(Spanned::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
     Some(PeerLogin {
-        subject: format!("the sentinels `{}` log", sentinel_set.name.value),
+        message_prefix: format!("the sentinels `{}` log", sentinel_set.name.value),
         user: explicit.or_else(from_auth).or_else(password)?,
         required_commands: &SENTINEL_COMMANDS,
         needs_hello_channel: true,
@@ -129,7 +137,7 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
 
 fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnostic> {
     let PeerLogin {
-        subject,
+        message_prefix: subject,
         user: Spanned { value: name, span },
         required_commands,
         needs_hello_channel,
@@ -147,7 +155,7 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
         });
     };
     // Another rule reports a default user that is off because others are declared.
-    if !user.complete || (user.derived.is_some() && user.name.value == DEFAULT_USER) {
+    if !user.rules_valid || (user.derived_from.is_some() && user.name.value == DEFAULT_USER) {
         return None;
     }
     let permissions = deployment.permissions(user);
@@ -165,13 +173,13 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
         .filter(|(name, sub)| !permissions.allows(name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
         .collect();
-    if *needs_hello_channel && has_channels(deployment) && !allows_hello_channel(permissions) {
+    if *needs_hello_channel && supports_channel_acls(deployment) && !allows_hello_channel(permissions) {
         missing.push(format!("&{HELLO_CHANNEL}"));
     }
     if missing.is_empty() {
         return None;
     }
-    let title = format!("{subject} in as `{name}`, which lacks {}", short_list(&missing));
+    let title = format!("{subject} in as `{name}`, which lacks {}", abbreviated_quoted_list(&missing));
     let note = if *needs_hello_channel {
         "servers start anyway, but there is no failover when you need it"
     } else {
@@ -213,7 +221,7 @@ fn rules_span(deployment: &Deployment, user: &User) -> Span {
 }
 
 /// ACLs cover channels since 6.2.
-fn has_channels(deployment: &Deployment) -> bool {
+fn supports_channel_acls(deployment: &Deployment) -> bool {
     deployment.target.engine == Engine::Valkey || deployment.target.versions.first >= Version::new(6, 2, 0)
 }
 

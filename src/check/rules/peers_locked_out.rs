@@ -7,7 +7,7 @@ use crate::check::access::{
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Node, SentinelSet, Topology, Watch};
+use crate::model::{Deployment, Model, Monitor, Node, SentinelSet, Topology};
 
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
@@ -17,10 +17,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         diagnostics.extend(check_replicas(deployment));
-        if let Topology::Sentinel { watch, .. } = &deployment.topology
-            && let Some(sentinel_set) = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value)
+        if let Topology::Sentinel { monitor, .. } = &deployment.topology
+            && let Some(sentinel_set) = model
+                .sentinels
+                .iter()
+                .find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)
         {
-            diagnostics.extend(check_sentinels(deployment, watch, sentinel_set));
+            diagnostics.extend(check_sentinels(deployment, monitor, sentinel_set));
         }
         diagnostics.extend(check_protected_mode(model, deployment));
     }
@@ -50,9 +53,13 @@ fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 /// Reports sentinels that have no credentials although the servers they monitor require authentication.
-fn check_sentinels(deployment: &Deployment, watch: &Watch, sentinel_set: &SentinelSet) -> Option<Diagnostic> {
-    let has_auth_pass = watch.settings.get("auth-pass").is_some();
-    if has_auth_pass || sentinel_set.spec.auth.is_some() || sentinel_set.invalid.contains("auth") {
+fn check_sentinels(
+    deployment: &Deployment,
+    monitor: &Monitor,
+    sentinel_set: &SentinelSet,
+) -> Option<Diagnostic> {
+    let has_auth_pass = monitor.settings.get("auth-pass").is_some();
+    if has_auth_pass || sentinel_set.spec.auth.is_some() || sentinel_set.invalid_settings.contains("auth") {
         return None;
     }
     let (auth_span, label) = auth_requirement(deployment)?;
@@ -62,7 +69,7 @@ fn check_sentinels(deployment: &Deployment, watch: &Watch, sentinel_set: &Sentin
         deployment.name.value
     );
     let mut diagnostic = diagnostic(deployment, title);
-    diagnostic.location = crate::diagnostic::Location::Span(watch.set.span);
+    diagnostic.location = crate::diagnostic::Location::Span(monitor.sentinel_set.span);
     Some(
         diagnostic
             .label("they monitor it")
@@ -123,7 +130,9 @@ fn auth_requirement(deployment: &Deployment) -> Option<(Span, &'static str)> {
         Authentication::NotRequired | Authentication::Unknown => None,
     })?;
     let label = match default_user(deployment) {
-        Some(user) if user.derived.is_none() => "the default user is declared here, and not open to everyone",
+        Some(user) if user.derived_from.is_none() => {
+            "the default user is declared here, and not open to everyone"
+        }
         Some(_) if !deployment.spec.users.is_empty() => "with users declared, the default user is off",
         _ => "this requires a password",
     };
@@ -163,7 +172,7 @@ mod tests {
 
     #[test]
     fn it_is_an_error_that_can_be_silenced() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(diagnose(spec)[0].level, Level::Error);
         let lints = "[lints]\npeers-locked-out = { level = \"allow\", reason = \"set by hand\" }\n";
         assert_eq!(rule_names(&format!("{spec}{lints}")), NONE);

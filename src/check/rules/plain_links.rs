@@ -1,6 +1,6 @@
 //! Detects deployments that use TLS for clients, but plain text for replication or the cluster bus.
 
-use crate::check::access::{Reach, address_reach};
+use crate::check::access::{Reachability, address_reachability};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
@@ -16,10 +16,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
-    let mut machines = deployment.nodes.iter().map(|node| model.machine(node.host));
+    let mut machines = deployment.nodes.iter().map(|node| model.machine_address(node.host));
     let first = machines.next();
     let spans_machines =
-        machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
+        machines.any(|machine| Some(machine) != first && address_reachability(machine) > Reachability::Host);
     // Without a plain-text port the servers could not connect to each other at all, which `incomplete-tls` reports.
     if !tls.has_plain_port || !spans_machines {
         return diagnostics;

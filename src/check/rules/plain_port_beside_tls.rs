@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
     }
 }

@@ -1,6 +1,8 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
-use crate::check::access::{Authentication, Reach, authentication, has_invalid_auth_settings, reach};
+use crate::check::access::{
+    Authentication, Reachability, authentication, has_invalid_auth_settings, node_reachability,
+};
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
@@ -20,13 +22,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
-    let port_and_tls_are_valid = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
+    let port_and_tls_are_valid =
+        !deployment.invalid_settings.iter().any(|name| name == "port" || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
         let port = deployment.setting(node, "port").map(|setting| &setting.value);
         let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
         // A server without a password is either in protected mode or reported by `open-server`.
         let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
-        let public = reach(model, &deployment.shared, node) == Some(Reach::Internet);
+        let public =
+            node_reachability(model, &deployment.shared_settings, node) == Some(Reachability::Internet);
         has_plaintext_port && public && requires_auth()
     })?;
     if tls_unsupported || !port_and_tls_are_valid {
@@ -47,12 +51,12 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
 fn check_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
     const ACCESS_OPTIONS: [&str; 6] =
         ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
-    if ACCESS_OPTIONS.iter().any(|name| deployment.invalid.contains(*name)) {
+    if ACCESS_OPTIONS.iter().any(|name| deployment.invalid_settings.contains(*name)) {
         return None;
     }
     let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
     let mut open = servers.filter(|server| !server.requires_authentication());
-    let node = open.find(|server| server.reach(model) == Some(Reach::Internet))?.node;
+    let node = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?.node;
     let (name, host) = (&deployment.name.value, model.host(node.host));
     let title = format!("`{name}` is open to the internet without a login");
     let mut diagnostic = Diagnostic::new(RULE, host.address.span, title)

@@ -26,7 +26,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         };
         let needed: i128 =
             pools.iter().map(|(_, processes, size)| i128::from(processes.saturating_mul(*size))).sum();
-        let non_pool_connections = RESERVED_CONNECTIONS + i128::from(deployment.bus_links());
+        let non_pool_connections = RESERVED_CONNECTIONS + i128::from(deployment.cluster_bus_connections());
         let lowest = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
             .filter_map(|node| node.number("maxclients"))
             .min();
@@ -35,7 +35,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "pools can open {needed} connections to `{}`, and `maxclients` is {limit}",
                 deployment.name.value
             );
-            let help = format!("lower `pool-size`, or raise `maxclients` to at least {}", needed + non_pool_connections);
+            let help = format!(
+                "lower `pool-size`, or raise `maxclients` to at least {}",
+                needed + non_pool_connections
+            );
             let mut diagnostic =
                 Diagnostic::new(RULE, largest.span, title).help(help).owned_by(&deployment.name);
             diagnostic.notes.extend(pools.iter().map(|(name, processes, size)| {

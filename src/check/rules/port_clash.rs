@@ -18,7 +18,7 @@ struct PortClaim<'m> {
     udp: bool,
     port: i128,
     span: Span,
-    node: Span,
+    node_span: Span,
     owner: &'m str,
     host: HostId,
     purpose: PortUse,
@@ -74,11 +74,11 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
         return Vec::new();
     }
     let claim = |purpose, port, name| PortClaim {
-        machine: model.machine(node.host),
+        machine: model.machine_address(node.host),
         udp: false,
         port,
-        span: servers.config_for(node).span_or_node(name),
-        node: node.span,
+        span: servers.config_for(node).setting_or_node_span(name),
+        node_span: node.span,
         owner: &servers.name.value,
         host: node.host,
         purpose,
@@ -88,7 +88,7 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
     let tls_port = servers.config_for(node).configured_integer("tls-port").unwrap_or(0);
     let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
     if servers.in_cluster() {
-        let (base, name) = if servers.config_for(node).is("tls-cluster", true) {
+        let (base, name) = if servers.config_for(node).bool_equals("tls-cluster", true) {
             (tls_port, "tls-port")
         } else {
             (port, "port")
@@ -105,16 +105,17 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
 }
 
 fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) -> Vec<PortClaim<'m>> {
-    if memcached.invalid.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
+    if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
         return Vec::new();
     }
-    let number = |name: &str| node.overrides.get(name).and_then(|option| option.text()?.parse::<i128>().ok());
+    let number =
+        |name: &str| node.overrides.get(name).and_then(|option| option.first_arg()?.parse::<i128>().ok());
     let claim = |purpose, port, name| PortClaim {
-        machine: model.machine(node.host),
+        machine: model.machine_address(node.host),
         udp: purpose == PortUse::Udp,
         port,
         span: node.overrides.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
-        node: node.span,
+        node_span: node.span,
         owner: &memcached.name.value,
         host: node.host,
         purpose,
@@ -140,7 +141,7 @@ fn diagnostic(
     };
     // If one line sets the port of both, point at the nodes instead.
     let (span, related) =
-        if first.span == other.span { (other.node, first.node) } else { (other.span, first.span) };
+        if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
     let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
     if span != related {
         diagnostic = diagnostic

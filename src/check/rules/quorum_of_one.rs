@@ -35,7 +35,7 @@ mod tests {
 
     #[test]
     fn with_three_or_more_sentinels_one_is_too_few() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let check = |hosts: &str| {
             rule_names(&spec.replacen("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", hosts, 1))
         };

@@ -24,10 +24,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
             let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
                 let stream = name == LOG && stream_logfile_span(server).is_some();
-                server.span(name).filter(|_| !stream && first_relative(server, name).is_some())
+                server.span(name).filter(|_| !stream && first_relative_path(server, name).is_some())
             };
             for (span, nodes) in group_by_span(servers, relative) {
-                let Some(path) = nodes.first().and_then(|server| first_relative(server, name)) else {
+                let Some(path) = nodes.first().and_then(|server| first_relative_path(server, name)) else {
                     continue;
                 };
                 diagnostics
@@ -60,7 +60,7 @@ fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
 const MISSING_FILE_NOTE: &str = "if the file is not there, the server does not start";
 
 /// The first relative path of a directive.
-pub(super) fn first_relative(server: &EffectiveConfig<'_>, name: &str) -> Option<String> {
+pub(super) fn first_relative_path(server: &EffectiveConfig<'_>, name: &str) -> Option<String> {
     let values = match &server.setting(name)?.value {
         SettingValue::Value(value) => std::slice::from_ref(value),
         SettingValue::Values(values) => values,
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn an_include_has_one_finding() {
         let check_with = |config: &str| {
-            rule_names(&super::RULE.failing().spec.replace("loadmodule = \"bloom.so\"", config))
+            rule_names(&super::RULE.failing_example().spec.replace("loadmodule = \"bloom.so\"", config))
         };
         assert_eq!(check_with("include = \"base.conf\""), ["relative-path"]);
         assert_eq!(check_with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
@@ -92,7 +92,7 @@ mod tests {
     fn redis_6_opens_its_log_before_it_enters_the_data_directory() {
         let check_with = |version: &str, file: &str| {
             let spec = super::RULE
-                .failing()
+                .failing_example()
                 .spec
                 .replace("loadmodule = \"bloom.so\"", &format!("logfile = \"{file}\""));
             rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))

@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn nothing_is_reported_without_the_setting() {
-        let spec = super::RULE.failing().spec.replace("rename-command", "#");
+        let spec = super::RULE.failing_example().spec.replace("rename-command", "#");
         assert_eq!(rule_names(&spec).len(), 0);
     }
 }

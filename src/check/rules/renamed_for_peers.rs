@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
-use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting, SettingValue, Topology, Watch};
+use crate::model::{Deployment, EffectiveConfig, Model, Monitor, NodeGroup, Setting, SettingValue, Topology};
 use crate::servers::value::Value;
 
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
@@ -32,7 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let hidden = hidden_commands(deployment, &renamed(server));
             server.span(SETTING).filter(|_| hidden.affects_any_peer())
         };
-        if deployment.invalid.contains(SETTING) {
+        if deployment.invalid_settings.contains(SETTING) {
             continue;
         }
         for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), renames) {
@@ -62,12 +62,12 @@ fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
 struct HiddenCommands {
     replicas: Option<Vec<CommandRename>>,
     sentinels: Option<Vec<CommandRename>>,
-    script: Option<Vec<CommandRename>>,
+    bootstrap_script: Option<Vec<CommandRename>>,
 }
 
 impl HiddenCommands {
     fn affects_any_peer(&self) -> bool {
-        self.replicas.is_some() || self.sentinels.is_some() || self.script.is_some()
+        self.replicas.is_some() || self.sentinels.is_some() || self.bootstrap_script.is_some()
     }
 }
 
@@ -85,25 +85,25 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
     let needed_by_script = |(old, _): &CommandRename| {
         BOOTSTRAP_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
     };
-    let watch = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => Some(watch),
+    let monitor = match &deployment.topology {
+        Topology::Sentinel { monitor, .. } => Some(monitor),
         _ => None,
     };
     let needed_by_sentinels = |rename: &CommandRename| {
-        watch.is_some_and(|watch| {
-            SENTINEL_COMMANDS.contains(&rename.0.as_str()) && !knows_new_name(watch, rename)
+        monitor.is_some_and(|monitor| {
+            SENTINEL_COMMANDS.contains(&rename.0.as_str()) && !knows_new_name(monitor, rename)
         })
     };
     HiddenCommands {
         replicas: select(&needed_by_replicas),
         sentinels: select(&needed_by_sentinels),
-        script: select(&needed_by_script),
+        bootstrap_script: select(&needed_by_script),
     }
 }
 
 /// Whether the sentinels know the new name of a command.
-fn knows_new_name(watch: &Watch, (old, new): &CommandRename) -> bool {
-    let lines = watch.settings.get(SETTING).into_iter().flat_map(Setting::lines);
+fn knows_new_name(monitor: &Monitor, (old, new): &CommandRename) -> bool {
+    let lines = monitor.settings.get(SETTING).into_iter().flat_map(Setting::lines);
     let mut pairs = lines.filter_map(|line| Some((line.first()?, line.get(1)?)));
     !new.is_empty()
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
@@ -125,7 +125,7 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         }
     };
     let subject = describe_nodes(nodes);
-    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.script) {
+    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.bootstrap_script) {
         (Some(replicas), sentinels, _) => {
             let title = format!("`{SETTING}` hides {} of {subject} from its replicas", commands(replicas));
             let also =
@@ -167,7 +167,7 @@ mod tests {
     use crate::testing::{diagnose, rule_names};
 
     fn check_renames(renames: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.failing().spec.replace("\"CONFIG admin-config\"", renames))
+        rule_names(&super::RULE.failing_example().spec.replace("\"CONFIG admin-config\"", renames))
     }
 
     #[test]
@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     fn sentinels_can_use_a_new_name_and_replicas_cannot() {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         assert_eq!(rule_names(&spec.replacen("admin-config", "other", 1)), ["renamed-for-peers"]);
         assert_eq!(rule_names(&spec.replace("CONFIG", "REPLCONF")), ["renamed-for-peers"]);
     }
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn one_diagnostic_names_all_hidden_commands() {
         let spec = super::RULE
-            .failing()
+            .failing_example()
             .spec
             .replace("admin-config\"", "admin-config\", \"SLAVEOF x\", \"PSYNC y\"");
         let diagnostics = diagnose(&spec);

@@ -22,12 +22,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let span = servers.config_for(node).span_or_node(OUTPUT_LIMITS);
+            let span = servers.config_for(node).setting_or_node_span(OUTPUT_LIMITS);
             if reported.contains(&span) {
                 continue;
             }
-            let diagnostic = below_backlog(deployment, &servers, node)
-                .or_else(|| below_writes(deployment, &servers, node));
+            let diagnostic = check_limit_holds_backlog(deployment, &servers, node)
+                .or_else(|| check_limit_holds_sync_writes(deployment, &servers, node));
             if let Some(diagnostic) = diagnostic {
                 reported.push(span);
                 diagnostics.push(diagnostic);
@@ -37,7 +37,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Reports a hard limit for replica output buffers that is below `repl-backlog-size`. This only matters before 7.0.
-fn below_backlog<'m>(
+fn check_limit_holds_backlog<'m>(
     deployment: &'m Deployment,
     servers: &NodeGroup<'m>,
     node: &'m Node,
@@ -54,8 +54,8 @@ fn below_backlog<'m>(
         format_size_rounded(limit.hard)
     );
     let (limit_span, backlog_span) = (
-        servers.config_for(node).span_or_node(OUTPUT_LIMITS),
-        servers.config_for(node).span_or_node("repl-backlog-size"),
+        servers.config_for(node).setting_or_node_span(OUTPUT_LIMITS),
+        servers.config_for(node).setting_or_node_span("repl-backlog-size"),
     );
     let mut diagnostic = Diagnostic::new(RULE, limit_span, title);
     if limit_span != backlog_span {
@@ -70,12 +70,12 @@ fn below_backlog<'m>(
 }
 
 /// Reports a replica output buffer limit that cannot hold the writes that arrive during a full sync.
-fn below_writes<'m>(
+fn check_limit_holds_sync_writes<'m>(
     deployment: &'m Deployment,
     servers: &NodeGroup<'m>,
     node: &'m Node,
 ) -> Option<Diagnostic> {
-    let Spanned { value: rate, span: rate_span } = deployment.write_rate()?;
+    let Spanned { value: rate, span: rate_span } = deployment.write_rate_per_primary()?;
     let dataset_bytes = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     if uses_dual_channel_sync(servers, node) {
         return None;
@@ -121,7 +121,7 @@ fn exceeded_limit(limit: BufferLimit, rate: u64, written: u64) -> Option<String>
     if limit.hard > 0 && written >= limit.hard {
         return Some(format_size_rounded(limit.hard));
     }
-    let seconds = u64::try_from(limit.seconds).unwrap_or(0);
+    let seconds = u64::try_from(limit.soft_seconds).unwrap_or(0);
     let soft_capacity = limit.soft.saturating_add(rate.saturating_mul(seconds));
     (limit.soft > 0 && written > soft_capacity)
         .then(|| format!("{} for {seconds} seconds", format_size_rounded(limit.soft)))

@@ -12,7 +12,7 @@ rule!(builtin::REPLICA_PLACEMENT);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
-            || deployment.invalid.contains("survives");
+            || deployment.invalid_settings.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
         if !intended && !is_cluster {
             diagnostics.append(check_deployment(model, deployment).into_iter().collect());
@@ -25,7 +25,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let on_one_machine = |(primary, replicas): (usize, Vec<usize>)| {
         let primary = deployment.nodes.get(primary)?;
         let replicas = replicas.into_iter().filter_map(|replica| deployment.nodes.get(replica));
-        let same = |replica: &&Node| model.machine(replica.host) == model.machine(primary.host);
+        let same =
+            |replica: &&Node| model.machine_address(replica.host) == model.machine_address(primary.host);
         Some(replicas.filter(same).map(move |replica| (primary, replica)).collect::<Vec<_>>())
     };
     let pairs: Vec<(&Node, &Node)> =

@@ -1,10 +1,10 @@
 //! Detects a `parallel-syncs` that resyncs all replicas at once after a failover, while they refuse to serve stale
 //! data.
 
-use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
+use crate::check::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, pluralize};
-use crate::model::{Deployment, Model, NodeGroup, Watch};
+use crate::model::{Deployment, Model, Monitor, NodeGroup};
 
 rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
@@ -14,16 +14,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn check_deployment(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
+fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     const SERVE_STALE: &str = "replica-serve-stale-data";
     let servers = NodeGroup::from_deployment(deployment);
-    let (syncs, span) = sentinel_number(deployment, monitor, "parallel-syncs")?;
+    let (syncs, span) = numeric_sentinel_setting(deployment, monitor, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);
     let refuse_stale_reads =
         servers.nodes.iter().all(|node| servers.config_for(node).boolean(SERVE_STALE) == Some(false));
-    if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.complete {
+    if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.all_nodes_resolved {
         return None;
     }
     let node = servers.nodes.first()?;
@@ -34,7 +34,7 @@ fn check_deployment(deployment: &Deployment, monitor: &Watch) -> Option<Diagnost
     Some(
         Diagnostic::new(RULE, span, title)
             .related(
-                servers.config_for(node).span_or_node(SERVE_STALE),
+                servers.config_for(node).setting_or_node_span(SERVE_STALE),
                 "they refuse queries until they have caught up",
             )
             .help(Help::new(
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn replicas_that_serve_stale_data_are_not_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("data = false", "data = true")), [""; 0]);
     }
 }

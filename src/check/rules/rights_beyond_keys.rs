@@ -1,6 +1,6 @@
 //! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
 
-use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
+use crate::check::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use crate::model::users::Permissions;
@@ -29,7 +29,8 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
     }
 }
@@ -58,7 +59,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let title = format!(
         "`{name}` is limited to `{}`, but can run {}",
         describe_patterns(permissions),
-        short_list(&commands)
+        abbreviated_quoted_list(&commands)
     );
     let mut diagnostic = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")

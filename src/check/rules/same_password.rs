@@ -38,7 +38,7 @@ fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Optio
         other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)
     };
     let (password, other, other_span) = user.passwords.iter().find_map(|password| {
-        let both_derived = |other: &&User| other.derived.is_some() && user.derived.is_some();
+        let both_derived = |other: &&User| other.derived_from.is_some() && user.derived_from.is_some();
         let mut others = earlier.iter().filter(|other| !both_derived(other));
         others.find_map(|other| Some((password, other, find_password(other, password)?)))
     })?;

@@ -6,7 +6,7 @@ use super::unlimited_memory::lacks_required_limit;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting};
-use crate::servers::catalog::{DirectiveGroup, ValueKind, in_group};
+use crate::servers::catalog::{DirectiveGroup, ValueKind, directives_in_group};
 use crate::servers::value::Value;
 use crate::spec::Purpose;
 
@@ -22,7 +22,7 @@ struct DependentSetting<'m> {
     /// Why the setting has no effect on the first node; `None` if it takes effect on at least one node.
     unmet: Option<UnmetPrerequisite>,
     /// Where the prerequisite is set.
-    cause: Option<Span>,
+    prerequisite_span: Option<Span>,
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -48,7 +48,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             format!("`{}` has no effect on `{}`: {}", dependent.name, dependent.deployment, unmet.reason);
         let mut diagnostic =
             Diagnostic::new(RULE, span, title).help(format!("remove it, or {}", unmet.remedy));
-        if let Some(cause) = dependent.cause.filter(|cause| *cause != span) {
+        if let Some(cause) = dependent.prerequisite_span.filter(|cause| *cause != span) {
             diagnostic = diagnostic.related(cause, "because of this");
         }
         diagnostics.push(diagnostic.owned_by(dependent.deployment));
@@ -60,8 +60,8 @@ fn dependent_settings<'m>(
     deployment: &'m Deployment,
     server: &EffectiveConfig<'m>,
 ) -> Vec<(Span, DependentSetting<'m>)> {
-    let defragmentation = in_group(server.group.target, DirectiveGroup::ActiveDefragmentation);
-    let names = DEPENDENT.into_iter().chain(defragmentation.map(|directive| directive.name));
+    let defragmentation = directives_in_group(server.group.target, DirectiveGroup::ActiveDefragmentation);
+    let names = DEPENDENT_SETTINGS.into_iter().chain(defragmentation.map(|directive| directive.name));
     let Some(eviction) = eviction(server) else { return Vec::new() };
     let evaluate = |name| {
         let setting = server.setting(name)?;
@@ -70,8 +70,12 @@ fn dependent_settings<'m>(
         let unmet =
             prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, server, prerequisite.name));
         let cause = unmet.and_then(|_| server.span(prerequisite.name));
-        let dependent =
-            DependentSetting { deployment: &deployment.name.value, name: &setting.name, unmet, cause };
+        let dependent = DependentSetting {
+            deployment: &deployment.name.value,
+            name: &setting.name,
+            unmet,
+            prerequisite_span: cause,
+        };
         Some((setting.origin.span()?, dependent))
     };
     names.filter_map(evaluate).collect()
@@ -122,7 +126,7 @@ fn is_reported_elsewhere(deployment: &Deployment, server: &EffectiveConfig<'_>, 
 }
 
 /// Settings that may depend on another one, besides those of defragmentation.
-const DEPENDENT: [&str; 6] = [
+const DEPENDENT_SETTINGS: [&str; 6] = [
     "lfu-log-factor",
     "lfu-decay-time",
     "maxmemory-samples",
@@ -162,11 +166,11 @@ fn prerequisite(
             requires("maxmemory", has_maxmemory || !is_percentage, NO_LIMIT)
         }
         "io-threads-do-reads" if is_effective_in_version(server, setting) => {
-            let reads = server.is("io-threads-do-reads", true);
+            let reads = server.bool_equals("io-threads-do-reads", true);
             requires("io-threads", !reads || server.number("io-threads")? > 1, NO_THREADS)
         }
         name if name.starts_with("active-defrag-") => {
-            requires("activedefrag", server.is("activedefrag", true), NO_DEFRAG)
+            requires("activedefrag", server.bool_equals("activedefrag", true), NO_DEFRAG)
         }
         _ => None,
     }

@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn intended_clusters_are_not_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let check_with =
             |line: &str| rule_names(&spec.replace("shards = 3\n", &format!("shards = 3\n{line}\n")));
         assert_eq!(check_with("replicas = 0"), ["shard-without-replica"]);

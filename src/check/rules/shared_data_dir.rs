@@ -27,7 +27,7 @@ const FILE_DIRECTIVES: [&str; 8] = [
 const SENTINEL_FILE: &str = "sentinel.conf";
 
 /// A server and the directory that it writes to.
-struct DataDirUser<'m> {
+struct DataDirClaim<'m> {
     machine: &'m str,
     address: &'m str,
     dir: Cow<'m, str>,
@@ -36,10 +36,10 @@ struct DataDirUser<'m> {
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let mut all_servers: Vec<DataDirUser<'_>> = Vec::new();
+    let mut all_servers: Vec<DataDirClaim<'_>> = Vec::new();
     for servers in NodeGroup::all(model) {
         if !servers.has_invalid(&FILE_DIRECTIVES) {
-            all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_user(model, servers, node)));
+            all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_claim(model, servers, node)));
         }
     }
     // Sorted by node too, so that the first of several is the same on every run.
@@ -48,10 +48,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         (a.machine, &a.dir).cmp(&(b.machine, &b.dir)).then_with(owners)
     });
     // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
-    let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirUser<'_>, &DataDirUser<'_>)>> = BTreeMap::new();
+    let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirClaim<'_>, &DataDirClaim<'_>)>> = BTreeMap::new();
     for same in all_servers.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
         for (index, other) in same.iter().enumerate() {
-            let clashing = |first: &&DataDirUser<'_>| clash(first, other);
+            let clashing = |first: &&DataDirClaim<'_>| claims_conflict(first, other);
             if let Some(first) = same.iter().take(index).find(clashing) {
                 let owners = [first.servers.owner(), other.servers.owner()];
                 shared.entry(owners).or_default().push((first, other));
@@ -65,22 +65,22 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn data_dir_user<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirUser<'m>> {
+fn data_dir_claim<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirClaim<'m>> {
     let dir = normalize_path(text(&servers, node, "dir")?);
-    let (machine, address) = (filesystem_id(model, node.host), model.machine(node.host));
-    Some(DataDirUser { machine, address, dir, servers, node })
+    let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
+    Some(DataDirClaim { machine, address, dir, servers, node })
 }
 
 /// The files that a server writes, as paths relative to its directory.
-fn files(server: &DataDirUser<'_>) -> Vec<String> {
-    let DataDirUser { servers, node, dir, .. } = server;
+fn files(server: &DataDirClaim<'_>) -> Vec<String> {
+    let DataDirClaim { servers, node, dir, .. } = server;
     if servers.deployment.is_none() {
         return vec![SENTINEL_FILE.to_owned()];
     }
     let name =
         |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
     let mut files = vec![name("dbfilename", "dump.rdb")];
-    if servers.config_for(node).is("appendonly", true) {
+    if servers.config_for(node).bool_equals("appendonly", true) {
         // Before 7.0, the append-only file is a single file in the data directory (aof.c).
         let is_multi_part = servers.target.versions.first >= crate::servers::catalog::Version::new(7, 0, 0);
         let file = name("appendfilename", "appendonly.aof");
@@ -117,11 +117,11 @@ pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
     Cow::Owned(format!("{root}{}", parts.join("/")))
 }
 
-fn clash(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
+fn claims_conflict(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     // Default directories are only equal if name and port are, which `port-clash` reports. Different loopback
     // addresses simulate different machines.
-    let uses_default_dir = |server: &DataDirUser<'_>| dir_span(server) == server.servers.name.span;
-    let ports = |server: &DataDirUser<'_>| {
+    let uses_default_dir = |server: &DataDirClaim<'_>| dir_span(server) == server.servers.name.span;
+    let ports = |server: &DataDirClaim<'_>| {
         ["port", "tls-port"]
             .map(|name| server.servers.config_for(server.node).configured_integer(name).unwrap_or(0))
     };
@@ -131,7 +131,7 @@ fn clash(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
 }
 
 /// The files that both write.
-fn common_files(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> Vec<String> {
+fn common_files(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> Vec<String> {
     let (other_files, mut files) = (files(a), files(b));
     files.retain(|file| other_files.contains(file));
     files
@@ -139,19 +139,19 @@ fn common_files(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> Vec<String> {
 
 /// Whether one is a sentinel and the other a data server. They write different files, but start.sh refuses to start
 /// either in a directory that contains the other's files.
-fn is_sentinel_and_server(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
+fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     a.servers.deployment.is_none() != b.servers.deployment.is_none()
 }
 
-fn dir_span(server: &DataDirUser<'_>) -> Span {
-    server.servers.config_for(server.node).span_or_node("dir")
+fn dir_span(server: &DataDirClaim<'_>) -> Span {
+    server.servers.config_for(server.node).setting_or_node_span("dir")
 }
 
 fn diagnostic(
     model: &Model,
-    first: &DataDirUser<'_>,
-    other: &DataDirUser<'_>,
-    further_clashes: &[(&DataDirUser<'_>, &DataDirUser<'_>)],
+    first: &DataDirClaim<'_>,
+    other: &DataDirClaim<'_>,
+    further_clashes: &[(&DataDirClaim<'_>, &DataDirClaim<'_>)],
 ) -> Diagnostic {
     let (first_group, other_group) = (first.servers, other.servers);
     let same_group = first_group.owner() == other_group.owner();

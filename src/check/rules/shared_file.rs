@@ -52,7 +52,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                     free.insert(server);
                 }
                 Entry::Occupied(taken) => {
-                    if reported.insert(server.span_or_node(file.directive)) {
+                    if reported.insert(server.setting_or_node_span(file.directive)) {
                         diagnostics.push(diagnostic(model, file, taken.get(), &server, &taken.key().1));
                     }
                 }
@@ -84,7 +84,7 @@ fn diagnostic(
     } else {
         format!("{first_group} and {other_group}")
     };
-    let (span, related) = (other.span_or_node(directive), first.span_or_node(directive));
+    let (span, related) = (other.setting_or_node_span(directive), first.setting_or_node_span(directive));
     let mut diagnostic =
         Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
             .note(effect)
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn loopback_addresses_share_a_file_system() {
-        let spec = super::RULE.failing().spec.replace("\"cache-a\"]\nport", "\"cache-b\"]\nport");
+        let spec = super::RULE.failing_example().spec.replace("\"cache-a\"]\nport", "\"cache-b\"]\nport");
         for (other, expected) in [("127.0.0.2", 1), ("::1", 1), ("localhost", 1), ("10.0.0.1", 0)] {
             let spec =
                 spec.replace("[hosts]\n", &format!("[hosts]\ncache-b = {{ address = \"{other}\" }}\n"));

@@ -48,14 +48,14 @@ fn listen_backlogs(
         let option = MEMCACHED_BACKLOG;
         let span = server.option(option).map(|setting| server.span(setting));
         Some(ListenBacklog {
-            length: server.number(option)?.into(),
-            subject: format!("`{}`", server.name()),
+            length: server.effective_number(option)?.into(),
+            subject: format!("`{}`", server.deployment_name()),
             option,
             span,
         })
     };
     let memcacheds = MemcachedServer::on_machine(model, host).filter_map(memcached);
-    machines.on(host).iter().filter_map(redis).chain(memcacheds)
+    machines.on_host(host).iter().filter_map(redis).chain(memcacheds)
 }
 
 fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
@@ -87,8 +87,9 @@ mod tests {
 
     #[test]
     fn a_queue_as_long_as_requested_is_fine() {
-        let check_with =
-            |limit: u32| rule_names(&super::RULE.failing().spec.replace("= 128 }", &format!("= {limit} }}")));
+        let check_with = |limit: u32| {
+            rule_names(&super::RULE.failing_example().spec.replace("= 128 }", &format!("= {limit} }}")))
+        };
         assert_eq!(check_with(510), ["short-accept-queue"]);
         assert_eq!(check_with(511), [""; 0]);
     }

@@ -9,8 +9,8 @@ use crate::servers::value::format_size;
 
 rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
-const SIZE: &str = "repl-backlog-size";
-const TTL: &str = "repl-backlog-ttl";
+const BACKLOG_SIZE: &str = "repl-backlog-size";
+const BACKLOG_TTL: &str = "repl-backlog-ttl";
 const TIMEOUT: &str = "repl-timeout";
 const MEGABYTE: i128 = 1 << 20;
 
@@ -22,15 +22,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
-    let Some(rate) = deployment.write_rate() else { return Vec::new() };
+    let Some(rate) = deployment.write_rate_per_primary() else { return Vec::new() };
     let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(TIMEOUT)?);
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let short = server.number(SIZE)? < needed(server)?;
-        short.then(|| server.span(SIZE).unwrap_or(rate.span))
+        let short = server.number(BACKLOG_SIZE)? < needed(server)?;
+        short.then(|| server.span(BACKLOG_SIZE).unwrap_or(rate.span))
     };
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;
-        let (size, timeout) = (server.number(SIZE)?, server.number(TIMEOUT)?);
+        let (size, timeout) = (server.number(BACKLOG_SIZE)?, server.number(TIMEOUT)?);
         let suggested = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
         let suggested = format_size(u64::try_from(suggested).ok()?);
         let title = format!(
@@ -39,7 +39,7 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
             describe_capacity(size, i128::from(rate.value))
         );
         let mut diagnostic = Diagnostic::new(RULE, span, title)
-            .help(format!("write `{SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
+            .help(format!("write `{BACKLOG_SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
             .note(format!(
                 "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
                 format_size(rate.value),
@@ -58,19 +58,23 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
 
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let ttl = server.number(TTL)?;
-        server.span(TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
+        let ttl = server.number(BACKLOG_TTL)?;
+        server.span(BACKLOG_TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
     };
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;
-        let (ttl, timeout) = (server.number(TTL)?, server.number(TIMEOUT)?);
+        let (ttl, timeout) = (server.number(BACKLOG_TTL)?, server.number(TIMEOUT)?);
         let title = format!(
             "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
             describe_nodes(&nodes)
         );
         Some(
             Diagnostic::new(RULE, span, title)
-                .suggest(format!("use at least {timeout} (`{TIMEOUT}`), such as the default"), TTL, 3600)
+                .suggest(
+                    format!("use at least {timeout} (`{TIMEOUT}`), such as the default"),
+                    BACKLOG_TTL,
+                    3600,
+                )
                 .note("without the backlog, the replica needs a full sync")
                 .owned_by(&deployment.name),
         )
@@ -95,7 +99,10 @@ mod tests {
     use crate::testing::{diagnose, rule_names};
 
     fn spec_with(config: &str) -> String {
-        super::RULE.failing().spec.replace("appendonly = true", &format!("appendonly = true\n{config}"))
+        super::RULE
+            .failing_example()
+            .spec
+            .replace("appendonly = true", &format!("appendonly = true\n{config}"))
     }
 
     #[test]
@@ -109,7 +116,7 @@ mod tests {
 
     #[test]
     fn the_message_has_the_numbers() {
-        let diagnostic = &diagnose(&super::RULE.failing().spec)[0];
+        let diagnostic = &diagnose(&super::RULE.failing_example().spec)[0];
         assert!(diagnostic.title.contains("holds less than a second of writes"), "{}", diagnostic.title);
         assert!(diagnostic.help[0].text.contains("\"300mb\""), "{:?}", diagnostic.help);
     }

@@ -14,8 +14,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Off,
         title: |servers, _| format!("the append-only file of {servers} only has commands and loads slowly"),
         help: "use the default",
-        suggested: true.into(),
+        suggested_value: true.into(),
         note: Some("measured with small strings: 2.5 times the size, and 1.5 to 1.9 times the loading time"),
     }
-    .check_where(model, diagnostics, |server| server.is("appendonly", true));
+    .check_where(model, diagnostics, |server| server.bool_equals("appendonly", true));
 }

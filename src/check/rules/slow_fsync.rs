@@ -29,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `appendfsync always`, if the server has an append-only file.
 pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let always = server.is("appendonly", true) && server.has_flag("appendfsync", "always");
+    let always = server.bool_equals("appendonly", true) && server.has_flag("appendfsync", "always");
     server.span("appendfsync").filter(|_| always)
 }
 
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn only_aof_on_a_slow_disk_is_reported() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         assert_eq!(rule_names(&spec.replace("disk = \"slow\"", "disk = \"fast\"")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("disk = \"slow\"\n", "")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("appendonly = true", "save = [\"60 1\"]")), [""; 0]);

@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let saves_too_rarely = server.only_snapshots() && describe_loss(server.save_points()?).is_some();
+        let saves_too_rarely = server.is_rdb_only() && describe_loss(server.save_points()?).is_some();
         let span = server.span("save").or_else(|| server.span("appendonly"));
         saves_too_rarely.then(|| span.unwrap_or(purpose.span))
     };
@@ -73,10 +73,10 @@ fn describe_loss(points: &[SavePoint]) -> Option<String> {
 /// Describes the failure detection timeout, if the server restarts before it elapses.
 fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<String> {
     let (name, detector, timeout) = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => {
+        Topology::Sentinel { monitor, .. } => {
             let name = "down-after-milliseconds";
-            let timeout = match watch.settings.get(name) {
-                Some(setting) => setting.text()?.parse().ok()?,
+            let timeout = match monitor.settings.get(name) {
+                Some(setting) => setting.first_arg()?.parse().ok()?,
                 None => DEFAULT_DOWN_AFTER_MS,
             };
             (name, "Sentinel", timeout)
@@ -100,7 +100,7 @@ mod tests {
     fn check_config(config: &str) -> Vec<&'static str> {
         rule_names(
             &super::RULE
-                .failing()
+                .failing_example()
                 .spec
                 .replace("[redis.sessions.config]", &format!("[redis.sessions.config]\n{config}")),
         )
@@ -119,7 +119,9 @@ mod tests {
     fn the_title_says_what_is_lost() {
         let title = |save: &str| {
             let config = format!("[redis.sessions.config]\n{save}");
-            diagnose(&super::RULE.failing().spec.replace("[redis.sessions.config]", &config))[0].title.clone()
+            diagnose(&super::RULE.failing_example().spec.replace("[redis.sessions.config]", &config))[0]
+                .title
+                .clone()
         };
         assert!(title("").contains("up to 60 minutes of writes"));
         assert!(title("save = [\"301 1\"]").contains("up to 301 seconds"));

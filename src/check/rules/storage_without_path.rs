@@ -11,11 +11,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| server.option("ext_path").is_none()) {
         for option in server.node.overrides.list().filter(|option| option.name.starts_with("ext_")) {
             let span = server.span(option);
-            let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
+            let title =
+                format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.deployment_name());
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .suggest("remove the option, or add a storage file", "ext_path", "FILE:SIZE")
-                    .owned_by(server.name()),
+                    .owned_by(server.deployment_name()),
             );
         }
     }

@@ -31,24 +31,24 @@ fn opinions_are_opt_in() {
 #[test]
 fn every_failing_example_has_its_finding_and_no_other() {
     let wrong = |rule: &&'static Rule| {
-        let found = reported(&rule.failing());
+        let found = reported(&rule.failing_example());
         found.len() != 1 || found[0].0 != rule.name
     };
     let wrong: Vec<_> =
-        offline_rules().filter(wrong).map(|rule| (rule.name, reported(&rule.failing()))).collect();
+        offline_rules().filter(wrong).map(|rule| (rule.name, reported(&rule.failing_example()))).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
 fn every_passing_example_has_no_finding() {
-    let found = offline_rules().map(|rule| (rule.name, reported(&rule.passing())));
+    let found = offline_rules().map(|rule| (rule.name, reported(&rule.passing_example())));
     let wrong: Vec<_> = found.filter(|(_, found)| !found.is_empty()).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
 fn rules_only_report_findings_under_their_own_name() {
-    for example in offline_rules().flat_map(|rule| [rule.failing(), rule.passing()]) {
+    for example in offline_rules().flat_map(|rule| [rule.failing_example(), rule.passing_example()]) {
         let Some(model) = example.compile().model else { continue };
         for Check { rule, run } in inventory::iter::<Check> {
             let mut diagnostics = Diagnostics::default();
@@ -65,6 +65,6 @@ fn pages_are_well_formed() {
         let (name, summary) = (rule.name, rule.summary());
         assert!(rule.page.contains(&format!("\n\n{summary}.\n\n")) && !summary.is_empty(), "{name}");
         assert!(rule.page.ends_with('\n') && !rule.page.contains("\n\n\n"), "{name}");
-        assert_ne!(rule.failing(), rule.passing(), "{name}");
+        assert_ne!(rule.failing_example(), rule.passing_example(), "{name}");
     }
 }

@@ -30,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .related(server.deployment.version_span, "the version is set here")
                 .suggest("give the size in bytes", "slab_chunk_max", i128::from(bytes) * 1024)
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")
-                .owned_by(server.name()),
+                .owned_by(server.deployment_name()),
         );
     }
 }

@@ -13,7 +13,7 @@ const SETTING: &str = "maxclients";
 const CONNECTIONS_PER_SENTINEL: usize = 2;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -42,15 +42,15 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
 fn peer_connections(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
     let replicas = replica_sets(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
     let (others, description) = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => (
-            CONNECTIONS_PER_SENTINEL * sentinel_set(model, &watch.set.value)?.nodes.len(),
+        Topology::Sentinel { monitor, .. } => (
+            CONNECTIONS_PER_SENTINEL * sentinel_set(model, &monitor.sentinel_set.value)?.nodes.len(),
             "replicas and sentinels",
         ),
         Topology::Cluster { .. } => (0, "the cluster's own nodes"),
         Topology::Replicated { .. } => (0, "its replicas"),
         Topology::Standalone => return None,
     };
-    let peers = (replicas + others) as u64 + deployment.bus_links();
+    let peers = (replicas + others) as u64 + deployment.cluster_bus_connections();
     (peers > 0).then_some((peers, description))
 }
 
@@ -62,12 +62,15 @@ mod tests {
     fn two_replicas_and_three_sentinels_use_eight_connections() {
         let check_with = |clients: u32| {
             rule_names(
-                &super::RULE.failing().spec.replace("maxclients = 8", &format!("maxclients = {clients}")),
+                &super::RULE
+                    .failing_example()
+                    .spec
+                    .replace("maxclients = 8", &format!("maxclients = {clients}")),
             )
         };
         assert_eq!(check_with(8), ["too-few-clients"]);
         assert_eq!(check_with(9), [""; 0]);
-        let title = &diagnose(&super::RULE.failing().spec)[0].title;
+        let title = &diagnose(&super::RULE.failing_example().spec)[0].title;
         assert!(title.contains("`maxclients` is 8, and replicas and sentinels use 8"), "{title}");
     }
 

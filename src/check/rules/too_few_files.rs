@@ -11,8 +11,8 @@ rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, ne
 /// The sysctls that limit open files per process and system-wide.
 const PROCESS_LIMIT: &str = "fs.nr_open";
 const SYSTEM_LIMIT: &str = "fs.file-max";
-const CLIENTS: &str = "maxclients";
-const CONNECTIONS: &str = "conn-limit";
+const REDIS_MAXCLIENTS: &str = "maxclients";
+const MEMCACHED_CONN_LIMIT: &str = "conn-limit";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
@@ -27,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The maximum number of file descriptors that a server opens.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct DescriptorDemand {
-    number: i128,
+    descriptor_count: i128,
     subject: String,
     /// The option that sets the number.
     option: &'static str,
@@ -40,34 +40,34 @@ fn descriptor_demands(
     host: HostId,
 ) -> impl Iterator<Item = DescriptorDemand> {
     let redis = |server: &EffectiveConfig<'_>| {
-        let links = server.group.deployment.map_or(0, Deployment::bus_links);
-        let number = server.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
+        let links = server.group.deployment.map_or(0, Deployment::cluster_bus_connections);
+        let number = server.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS + links);
         Some(DescriptorDemand {
-            number,
+            descriptor_count: number,
             subject: server.group.to_string(),
-            option: CLIENTS,
-            span: server.span(CLIENTS),
+            option: REDIS_MAXCLIENTS,
+            span: server.span(REDIS_MAXCLIENTS),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
-        let option = CONNECTIONS;
+        let option = MEMCACHED_CONN_LIMIT;
         let span = server.option(option).map(|setting| server.span(setting));
         Some(DescriptorDemand {
-            number: server.number(option)?.into(),
-            subject: format!("`{}`", server.name()),
+            descriptor_count: server.effective_number(option)?.into(),
+            subject: format!("`{}`", server.deployment_name()),
             option,
             span,
         })
     };
     let memcacheds = MemcachedServer::on_machine(model, host).filter_map(memcached);
-    machines.on(host).iter().filter_map(redis).chain(memcacheds)
+    machines.on_host(host).iter().filter_map(redis).chain(memcacheds)
 }
 
 /// Reports a server that needs more file descriptors than `fs.nr_open` allows per process.
 fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, PROCESS_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
-    let DescriptorDemand { number: needed, subject, option, span } =
+    let DescriptorDemand { descriptor_count: needed, subject, option, span } =
         descriptor_demands(model, machines, host).max()?;
     if allowed >= needed {
         return None;
@@ -76,10 +76,10 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
         "{subject} needs {needed} open files, but `{}` only allows {allowed} per process (`{PROCESS_LIMIT}`)",
         model.host(host).name.value
     );
-    let note = if option == CONNECTIONS {
+    let note = if option == MEMCACHED_CONN_LIMIT {
         "memcached does not start: \"failed to set rlimit for open files\"".to_owned()
     } else {
-        format!("the server lowers `{CLIENTS}` to fit, and refuses clients later")
+        format!("the server lowers `{REDIS_MAXCLIENTS}` to fit, and refuses clients later")
     };
     let diagnostic = Diagnostic::new(RULE, declared.span, title)
         .help(format!(
@@ -96,14 +96,14 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
 fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, SYSTEM_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
-    let needed: i128 = descriptor_demands(model, machines, host).map(|demand| demand.number).sum();
+    let needed: i128 = descriptor_demands(model, machines, host).map(|demand| demand.descriptor_count).sum();
     (allowed < needed).then(|| {
         let title = format!(
             "the servers of `{}` may need {needed} open files in total, but it only allows {allowed} (`{SYSTEM_LIMIT}`)",
             model.host(host).name.value
         );
         Diagnostic::new(RULE, declared.span, title)
-            .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{CLIENTS}` or `{CONNECTIONS}`"))
+            .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{REDIS_MAXCLIENTS}` or `{MEMCACHED_CONN_LIMIT}`"))
             .note("when none are left, servers can neither accept clients nor save their data")
     })
 }
@@ -113,7 +113,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_with(sysctl: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.failing().spec.replace("\"fs.nr_open\" = 32768", sysctl))
+        rule_names(&super::RULE.failing_example().spec.replace("\"fs.nr_open\" = 32768", sysctl))
     }
 
     #[test]

@@ -17,15 +17,15 @@ struct MachineThreads<'m> {
 
 struct ServerThreads<'m> {
     deployment: &'m str,
-    number: i128,
+    io_threads: i128,
     span: Span,
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
     for machine in machines(model).into_values() {
-        let sum: i128 = machine.servers.iter().map(|server| server.number).sum();
-        let largest = machine.servers.iter().max_by_key(|server| server.number);
+        let sum: i128 = machine.servers.iter().map(|server| server.io_threads).sum();
+        let largest = machine.servers.iter().max_by_key(|server| server.io_threads);
         let Some(largest) = largest.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
         if reported.insert(largest.span) {
             diagnostics.push(diagnostic(model, &machine, largest, sum));
@@ -66,7 +66,7 @@ fn diagnostic(
         let all: Vec<String> = machine
             .servers
             .iter()
-            .map(|server| format!("{} of `{}`", server.number, server.deployment))
+            .map(|server| format!("{} of `{}`", server.io_threads, server.deployment))
             .collect();
         diagnostic = diagnostic.note(all.join(", "));
     }
@@ -79,28 +79,32 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
     for (index, host) in model.hosts.iter().enumerate() {
         let Some(cpus) = host.spec.cpus else { continue };
         let new = MachineThreads { cpus, host: HostId(index), servers: Vec::new() };
-        let known = machines.get(model.machine(HostId(index)));
+        let known = machines.get(model.machine_address(HostId(index)));
         if known.is_none_or(|known| known.cpus.value < cpus.value) {
-            machines.insert(model.machine(HostId(index)), new);
+            machines.insert(model.machine_address(HostId(index)), new);
         }
     }
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         let servers = NodeGroup::from_deployment(deployment);
         for node in &deployment.nodes {
             let (Some(machine), Some(number)) =
-                (machines.get_mut(model.machine(node.host)), threads(&servers, node))
+                (machines.get_mut(model.machine_address(node.host)), effective_io_threads(&servers, node))
             else {
                 continue;
             };
-            let span = servers.config_for(node).span_or_node("io-threads");
-            machine.servers.push(ServerThreads { deployment: &deployment.name.value, number, span });
+            let span = servers.config_for(node).setting_or_node_span("io-threads");
+            machine.servers.push(ServerThreads {
+                deployment: &deployment.name.value,
+                io_threads: number,
+                span,
+            });
         }
     }
     machines
 }
 
 /// The I/O threads of a server, if it has more than the main one.
-fn threads<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<i128> {
+fn effective_io_threads<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<i128> {
     let number = servers.config_for(node).configured_integer("io-threads")?;
     let facts = servers.config_for(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
     let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));

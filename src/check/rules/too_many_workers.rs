@@ -21,11 +21,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let title = match cpus {
             Some(cpus) => format!(
                 "`threads = {threads}` of `{}` is too high: `{}` only has {} CPUs",
-                server.name(),
+                server.deployment_name(),
                 host.name.value,
                 cpus.value
             ),
-            None => format!("`threads = {threads}` of `{}` is more than memcached recommends", server.name()),
+            None => format!(
+                "`threads = {threads}` of `{}` is more than memcached recommends",
+                server.deployment_name()
+            ),
         };
         let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help(format!("write {} or fewer", cpus.map_or(MAX_THREADS, |cpus| cpus.value)))
@@ -33,7 +36,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(cpus) = cpus {
             diagnostic = diagnostic.related(cpus.span, "its CPUs");
         }
-        diagnostics.push(diagnostic.owned_by(server.name()));
+        diagnostics.push(diagnostic.owned_by(server.deployment_name()));
     }
 }
 

@@ -22,12 +22,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn value<'s>(servers: &'s NodeGroup<'_>, node: &'s Node, name: &str) -> Option<&'s SettingValue> {
-    node.overrides.get(name).or_else(|| servers.shared.get(name)).map(|setting| &setting.value)
+    node.overrides.get(name).or_else(|| servers.shared_settings.get(name)).map(|setting| &setting.value)
 }
 
 fn check_cluster(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let prefers_hostname = |node: &&Node| {
-        value(servers, node, ENDPOINT_TYPE) == Some(&SettingValue::Value(Value::Word("hostname")))
+        value(servers, node, ENDPOINT_TYPE) == Some(&SettingValue::Value(Value::Enum("hostname")))
     };
     let redirecting = servers.nodes.iter().find(prefers_hostname)?;
     let lacks_hostname = |node: &&Node| match value(servers, node, ANNOUNCE_HOSTNAME) {
@@ -51,7 +51,7 @@ fn check_cluster(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     };
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
-        Diagnostic::new(RULE, servers.config_for(redirecting).span_or_node(ENDPOINT_TYPE), title)
+        Diagnostic::new(RULE, servers.config_for(redirecting).setting_or_node_span(ENDPOINT_TYPE), title)
             .help(format!("set `{ANNOUNCE_HOSTNAME}` under `config` of each node, such as `nodes.{first}`"))
             .help(format!("or remove `{ENDPOINT_TYPE}`: clients then get IP addresses"))
             .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn every_node_has_to_announce_its_name() {
-        let (fails, passes) = (&super::RULE.failing().spec, &super::RULE.passing().spec);
+        let (fails, passes) = (&super::RULE.failing_example().spec, &super::RULE.passing_example().spec);
         assert_eq!(rule_names(&passes.replacen("cache-c.example.org", "", 1)), FOUND);
         assert_eq!(rule_names(&fails.replace("\"hostname\"", "\"ip\"")), [""; 0]);
         assert_eq!(rule_names(&fails.replace("\"hostname\"", "\"unknown-endpoint\"")), [""; 0]);

@@ -13,7 +13,9 @@ const TOTAL_LIMIT: &str = "maxmemory-clients";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), unbounded) {
+        for (span, nodes) in
+            group_by_span(NodeGroup::from_deployment(deployment), unlimited_pubsub_buffer_span)
+        {
             let title = format!(
                 "a subscriber that stops reading can use up all memory of {}",
                 describe_nodes(&nodes)
@@ -36,7 +38,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of `client-output-buffer-limit`, if neither its `pubsub` class nor `maxmemory-clients` sets a limit.
-fn unbounded(server: &EffectiveConfig<'_>) -> Option<Span> {
+fn unlimited_pubsub_buffer_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let limit = server.output_limits()?.pubsub?;
     let has_total_limit = server.supports(TOTAL_LIMIT)
         && !matches!(server.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
@@ -48,8 +50,10 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_with(version: &str, config: &str) -> Vec<&'static str> {
-        let spec =
-            super::RULE.failing().spec.replace("client-output-buffer-limit = \"pubsub 0 0 0\"", config);
+        let spec = super::RULE
+            .failing_example()
+            .spec
+            .replace("client-output-buffer-limit = \"pubsub 0 0 0\"", config);
         rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
     }
 

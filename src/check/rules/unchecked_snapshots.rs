@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Off,
         title: |servers, _| format!("{servers} cannot detect damaged snapshots: they have no checksum"),
         help: "use the default",
-        suggested: true.into(),
+        suggested_value: true.into(),
         note: None,
     }
     .check_where(model, diagnostics, |server| {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::peers_lack_rights::is_reported;
-use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
+use super::peers_lack_rights::is_revoked_peer_command;
+use crate::check::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use crate::model::{Deployment, Model, User};
@@ -14,7 +14,7 @@ rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Sett
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        for user in deployment.users.iter().filter(|user| user.derived.is_none() && user.complete) {
+        for user in deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid) {
             diagnostics.append(check_order(model, deployment, user));
             diagnostics.extend(check_nopass(deployment, user));
             diagnostics.extend(check_enabled_conflict(deployment, user));
@@ -28,7 +28,7 @@ fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnosti
     for index in 0..user.rules.len() {
         let cancelling = cancelling_rule(deployment, user, index);
         if let Some(cancelling) =
-            cancelling.filter(|_| !is_reported(model, deployment, user, &user.rules[index].value))
+            cancelling.filter(|_| !is_revoked_peer_command(model, deployment, user, &user.rules[index].value))
         {
             cancelled_by.entry(cancelling).or_default().push(index);
         }
@@ -51,8 +51,9 @@ pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize
     };
     match rule {
         AclRule::Command { allow, name, sub } => {
-            let (index, later_rule) = last(&|other| covers(deployment, other, name, sub.as_deref()))?;
-            (grants(later_rule) != *allow).then_some(index)
+            let (index, later_rule) =
+                last(&|other| rule_covers_command(deployment, other, name, sub.as_deref()))?;
+            (is_granting_rule(later_rule) != *allow).then_some(index)
         }
         AclRule::AllCommands | AclRule::Category { allow: true, .. } => {
             let (index, later_rule) = last(&|other| match (rule, other) {
@@ -60,19 +61,19 @@ pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize
                 (AclRule::Category { name, .. }, AclRule::Category { name: other, .. }) => name == other,
                 _ => false,
             })?;
-            (!grants(later_rule)).then_some(index)
+            (!is_granting_rule(later_rule)).then_some(index)
         }
         // A later rule allows commands of a forbidden category again.
         AclRule::Category { allow: false, name } => later()
             .rfind(|(_, other)| match &other.value {
                 AclRule::AllCommands => true,
                 AclRule::Category { allow: true, .. } => {
-                    !allowed_again(deployment, user, name, &other.value).is_empty()
+                    !commands_allowed_again(deployment, user, name, &other.value).is_empty()
                 }
                 _ => false,
             })
             .map(|(index, _)| index)
-            .filter(|index| !forbidden_again(user, *index, name)),
+            .filter(|index| !is_forbidden_again(user, *index, name)),
         AclRule::KeyPattern { .. } => {
             let (index, _) =
                 last(&|other| matches!(other, AclRule::AllKeys | AclRule::ResetKeys | AclRule::Reset))?;
@@ -103,7 +104,7 @@ pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize
 }
 
 /// Whether a rule after `index` forbids the category, or everything, again.
-fn forbidden_again(user: &User, index: usize, category: &str) -> bool {
+fn is_forbidden_again(user: &User, index: usize, category: &str) -> bool {
     user.rules.iter().skip(index + 1).any(|rule| match &rule.value {
         AclRule::NoCommands | AclRule::Reset => true,
         AclRule::Category { allow: false, name } => name == category,
@@ -112,7 +113,12 @@ fn forbidden_again(user: &User, index: usize, category: &str) -> bool {
 }
 
 /// The commands of a forbidden category that a later rule allows, if the user still has them after all rules.
-fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_rule: &AclRule) -> Vec<String> {
+fn commands_allowed_again(
+    deployment: &Deployment,
+    user: &User,
+    forbidden: &str,
+    later_rule: &AclRule,
+) -> Vec<String> {
     let target = deployment.target;
     let permissions = deployment.permissions(user);
     let in_both = |command: &&'static acl::CatalogCommand| {
@@ -144,7 +150,7 @@ fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_ru
 }
 
 /// Whether a rule applies to a whole command or subcommand.
-fn covers(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>) -> bool {
+fn rule_covers_command(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>) -> bool {
     let target = deployment.target;
     match rule {
         AclRule::AllCommands | AclRule::NoCommands | AclRule::Reset => true,
@@ -167,7 +173,7 @@ fn covers(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>
     }
 }
 
-fn grants(rule: &AclRule) -> bool {
+fn is_granting_rule(rule: &AclRule) -> bool {
     matches!(
         rule,
         AclRule::AllCommands | AclRule::Command { allow: true, .. } | AclRule::Category { allow: true, .. }
@@ -185,15 +191,15 @@ fn diagnostic(
     let names: Vec<String> =
         cancelled.iter().map(|index| format_acl_rule(&user.rules[*index].value)).collect();
     let (name, cancelled_text, rule_text) =
-        (&user.name.value, short_list(&names), format_acl_rule(&later_rule.value));
+        (&user.name.value, abbreviated_quoted_list(&names), format_acl_rule(&later_rule.value));
     let pronoun = if names.len() == 1 { "it" } else { "them" };
     let reorder_help = format!("write {cancelled_text} after `{rule_text}`, or remove {pronoun}");
     let (title, help) = match (&first.value, &later_rule.value) {
-        (AclRule::Category { allow: false, name: category }, granting) if grants(granting) => {
-            let regranted_commands = allowed_again(deployment, user, category, granting);
+        (AclRule::Category { allow: false, name: category }, granting) if is_granting_rule(granting) => {
+            let regranted_commands = commands_allowed_again(deployment, user, category, granting);
             let title = format!(
                 "`{name}` can run {} despite {cancelled_text}, because `{rule_text}` comes later",
-                short_list(&regranted_commands)
+                abbreviated_quoted_list(&regranted_commands)
             );
             (title, reorder_help)
         }

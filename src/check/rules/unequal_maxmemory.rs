@@ -10,7 +10,7 @@ use crate::servers::value::format_size_rounded;
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         let servers = NodeGroup::from_deployment(deployment);
         let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
         if servers.has_invalid(&promotion_settings) {
@@ -19,7 +19,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
             for (primary, replica) in smaller_replicas(deployment, &servers, &shard) {
-                let span = servers.config_for(replica).span_or_node("maxmemory");
+                let span = servers.config_for(replica).setting_or_node_span("maxmemory");
                 if !reported.contains(&span) {
                     reported.push(span);
                     diagnostics.push(diagnostic(deployment, &servers, primary, replica));
@@ -66,7 +66,8 @@ fn diagnostic<'m>(
         Topology::Cluster { .. } => "cluster-replica-no-failover = true",
         _ => "replica-priority = 0",
     };
-    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(replica).span_or_node("maxmemory"), title);
+    let mut diagnostic =
+        Diagnostic::new(RULE, servers.config_for(replica).setting_or_node_span("maxmemory"), title);
     let primary_span =
         servers.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
     if let Some(primary_span) = primary_span {

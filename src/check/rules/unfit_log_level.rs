@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn verbose_and_warning_are_fine() {
-        let check_with = |level: &str| rule_names(&super::RULE.passing().spec.replace("notice", level));
+        let check_with =
+            |level: &str| rule_names(&super::RULE.passing_example().spec.replace("notice", level));
         for level in ["verbose", "notice", "warning"] {
             assert_eq!(check_with(level), [""; 0], "{level}");
         }

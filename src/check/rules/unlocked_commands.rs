@@ -1,6 +1,6 @@
 //! Detects `DEBUG`, `MODULE LOAD` or protected settings enabled for remote clients.
 
-use crate::check::access::{Reach, reach, refuses_other_hosts};
+use crate::check::access::{Reachability, node_reachability, refuses_other_hosts};
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -24,14 +24,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         for (name, commands, note) in SWITCHES {
             let unlocked = |server: &EffectiveConfig<'_>| {
-                let yes = SettingValue::Value(Value::Word("yes"));
+                let yes = SettingValue::Value(Value::Enum("yes"));
                 server.setting(name).filter(|setting| setting.value == yes)?;
-                let reachable_from = reach(model, servers.shared, server.node)?;
+                let reachable_from = node_reachability(model, servers.shared_settings, server.node)?;
                 let refused = server
                     .group
                     .deployment
                     .is_some_and(|deployment| refuses_other_hosts(deployment, server.node));
-                (reachable_from > Reach::Host && !refused).then(|| server.span_or_node(name))
+                (reachable_from > Reachability::Host && !refused).then(|| server.setting_or_node_span(name))
             };
             for (span, nodes) in group_by_span(servers, unlocked) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {commands}");

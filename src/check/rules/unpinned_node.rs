@@ -10,7 +10,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let pins = &deployment.spec.pins;
         let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-        if !in_cluster || !deployment.complete {
+        if !in_cluster || !deployment.all_nodes_resolved {
             continue;
         }
         let Some(first) = pins.entries().next() else { continue };

@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if explicit.peek().is_none() && local.is_none() {
             continue;
         }
-        let peers = peers(model, &servers);
+        let peers = peer_host_ids(model, &servers);
         diagnostics.extend(explicit.find_map(|node| check_bind(model, &servers, node, &peers)));
         let remote = peers.iter().find(|peer| !model.host(**peer).is_loopback());
         if let (Some(local), Some(remote)) = (local, remote)
@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The hosts of all peers that the servers and their sentinels connect to.
-fn peers(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
+fn peer_host_ids(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
     for (deployment, _, sentinel_set) in monitored_deployments(model) {
         if servers.deployment.is_some_and(|current| current.name.value == deployment.name.value) {
@@ -58,10 +58,10 @@ fn peers(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
 }
 
 fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
-    let setting = node.overrides.get("bind").or_else(|| servers.shared.get("bind"))?;
+    let setting = node.overrides.get("bind").or_else(|| servers.shared_settings.get("bind"))?;
     let SettingValue::Value(Value::Addresses(addresses)) = &setting.value else { return None };
-    let (machine, host) = (model.machine(node.host), model.host(node.host));
-    let peer = peers.iter().find(|peer| model.machine(**peer) != machine)?;
+    let (machine, host) = (model.machine_address(node.host), model.host(node.host));
+    let peer = peers.iter().find(|peer| model.machine_address(**peer) != machine)?;
     let first = addresses.first().filter(|first| is_loopback(first))?;
     let loopback_only = addresses.iter().all(|address| is_loopback(address));
     let connects_from_first =
@@ -121,7 +121,7 @@ mod tests {
     use crate::testing::rule_names;
 
     fn bind(list: &str) -> Vec<&'static str> {
-        rule_names(&super::RULE.failing().spec.replace("[\"127.0.0.1\"]", list))
+        rule_names(&super::RULE.failing_example().spec.replace("[\"127.0.0.1\"]", list))
     }
 
     const NONE: [&str; 0] = [];
@@ -132,13 +132,13 @@ mod tests {
         assert_eq!(bind("[\"127.0.0.1\", \"-::1\"]"), FOUND);
         assert_eq!(bind("[\"127.0.0.1\", \"10.9.9.9\"]"), NONE);
         assert_eq!(bind("[\"*\"]"), NONE);
-        let local = super::RULE.failing().spec.replace("10.0.2.11", "10.0.1.11");
+        let local = super::RULE.failing_example().spec.replace("10.0.2.11", "10.0.1.11");
         assert_eq!(rule_names(&local), ["port-clash", "replica-placement"]);
     }
 
     #[test]
     fn other_hosts_cannot_use_a_loopback_address() {
-        let spec = &super::RULE.passing().spec;
+        let spec = &super::RULE.passing_example().spec;
         for loopback in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
             assert_eq!(rule_names(&spec.replace("10.0.1.11", loopback)), FOUND, "{loopback}");
         }

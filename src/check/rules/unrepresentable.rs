@@ -10,13 +10,13 @@ rule!(builtin::UNREPRESENTABLE);
 /// Only checks master names. `model::lower` uses the same rule for values that redis.conf and ACL files cannot hold.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let Err(error) = survives_rewrite(watch.master_name.as_bytes()) else { continue };
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let Err(error) = survives_rewrite(monitor.master_name.as_bytes()) else { continue };
         let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
         let span = explicit.map_or(deployment.name.span, |name| name.span);
         let title = format!(
             "Sentinel cannot store the name `{}`: it {}",
-            watch.master_name.escape_debug(),
+            monitor.master_name.escape_debug(),
             error.reason
         );
         diagnostics.push(

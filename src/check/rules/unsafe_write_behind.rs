@@ -21,11 +21,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .related(policy.span, "can evict the queue")
                 .help("use a `volatile-…` policy or `noeviction`");
         }
-        if let Some(node) = EffectiveConfig::for_group(servers).find(|node| node.is("appendonly", false)) {
+        if let Some(node) =
+            EffectiveConfig::for_group(servers).find(|node| node.bool_equals("appendonly", false))
+        {
             let help =
                 "write `appendonly = true`; `cachewright diff` shows how to turn it on for running servers";
-            diagnostic =
-                diagnostic.related(node.span_or_node("appendonly"), "keeps no append-only file").help(help);
+            diagnostic = diagnostic
+                .related(node.setting_or_node_span("appendonly"), "keeps no append-only file")
+                .help(help);
         }
         if !diagnostic.help.is_empty() {
             diagnostics.push(diagnostic.help("or write `strategy = \"write-through\"`"));

@@ -12,7 +12,7 @@ use crate::spec::Purpose;
 rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
             diagnostics.extend(check_deployment(deployment));
@@ -71,7 +71,7 @@ fn can_be_primary(deployment: &Deployment, server: &EffectiveConfig<'_>, is_init
             Topology::Sentinel { .. } => {
                 server.number("replica-priority").is_some_and(|priority| priority != 0)
             }
-            Topology::Cluster { .. } => server.is("cluster-replica-no-failover", false),
+            Topology::Cluster { .. } => server.bool_equals("cluster-replica-no-failover", false),
             Topology::Standalone | Topology::Replicated { .. } => false,
         }
 }
@@ -83,7 +83,8 @@ mod tests {
     #[test]
     fn replicas_that_stay_replicas_need_not_save() {
         let replica = |priority| {
-            let spec = super::RULE.passing().spec.replace("nodes.cache-a.config", "nodes.cache-b.config");
+            let spec =
+                super::RULE.passing_example().spec.replace("nodes.cache-a.config", "nodes.cache-b.config");
             let config = format!("appendonly = false\nsave = []\nreplica-priority = {priority}");
             rule_names(&spec.replace("save = []", &config))
         };
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn invalid_values_are_reported_once() {
         assert_eq!(
-            rule_names(&super::RULE.passing().spec.replace("save = []", "appendonly = 3\nsave = []")),
+            rule_names(&super::RULE.passing_example().spec.replace("save = []", "appendonly = 3\nsave = []")),
             ["invalid-value"]
         );
     }

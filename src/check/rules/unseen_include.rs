@@ -1,6 +1,6 @@
 //! Detects `include`, whose settings cachewright cannot check.
 
-use super::relative_path::first_relative;
+use super::relative_path::first_relative_path;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         // `relative-path` reports relative ones.
         let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.span(SETTING).filter(|_| first_relative(server, SETTING).is_none())
+            server.span(SETTING).filter(|_| first_relative_path(server, SETTING).is_none())
         };
         for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(

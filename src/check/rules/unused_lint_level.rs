@@ -11,7 +11,7 @@ declare_rule!(RULE, "unused-lint-level", group: Lints, level: Warning, enabled: 
 
 /// Whether `name` is a rule that needs running servers, or a group with such a rule. `check` cannot tell whether an
 /// `allow` entry for it is unused.
-fn is_for_analyze(name: &str) -> bool {
+fn needs_running_servers(name: &str) -> bool {
     Rule::all()
         .filter(|rule| rule.is_lint() && rule.needs == Needs::Measurements)
         .any(|rule| rule.name == name || rule.group.name() == name)
@@ -19,7 +19,11 @@ fn is_for_analyze(name: &str) -> bool {
 
 /// Reports the `allow` entries in the main spec file that suppress no finding. `silenced` has the spans of the entries
 /// that did suppress one.
-pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
+pub(in crate::check) fn check_unused_allows(
+    model: &Model,
+    today: Date,
+    silenced: &BTreeSet<Span>,
+) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     for (owner, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
@@ -28,7 +32,7 @@ pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<S
             // An entry for this rule or its group could only silence itself. `drift` also reports `exposed-version`,
             // for the patch releases of running servers.
             let exempt = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
-            let exempt = exempt.contains(&name.value.as_str()) || is_for_analyze(name);
+            let exempt = exempt.contains(&name.value.as_str()) || needs_running_servers(name);
             if !allows || lint.is_expired(today) || in_other_file || exempt || silenced.contains(&name.span) {
                 continue;
             }

@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         fails_if: Condition::Above(0),
         title: |servers, _| format!("the software watchdog of {servers} is always on"),
         help: "turn it on with CONFIG SET only while you debug, and keep the default here",
-        suggested: 0.into(),
+        suggested_value: 0.into(),
         note: Some("it interrupts the server with signals, and is only meant for debugging"),
     }
     .check(model, diagnostics);

@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.memcached {
         let mut reported: Vec<Span> = Vec::new();
         for option in deployment.nodes.iter().filter_map(|node| node.overrides.get("ssl_min_version")) {
-            let version = match option.text().map(str::trim) {
+            let version = match option.first_arg().map(str::trim) {
                 Some("0" | "tlsv1.0") => "1.0",
                 Some("1" | "tlsv1.1") => "1.1",
                 _ => continue,
@@ -43,8 +43,8 @@ fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
         for (name, weak) in
             [("tls-protocols", weak_protocols as fn(&str) -> Vec<String>), ("tls-ciphers", weak_ciphers)]
         {
-            let Some(text) = text(servers, node, name) else { continue };
-            let (weak, span) = (weak(&text), servers.config_for(node).span_or_node(name));
+            let Some(text) = tls_setting_text(servers, node, name) else { continue };
+            let (weak, span) = (weak(&text), servers.config_for(node).setting_or_node_span(name));
             if weak.is_empty() || reported.contains(&(name, span)) {
                 continue;
             }
@@ -70,7 +70,7 @@ fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
 }
 
 /// The text of a setting, if the servers use TLS.
-fn text(servers: &NodeGroup<'_>, node: &Node, name: &str) -> Option<String> {
+fn tls_setting_text(servers: &NodeGroup<'_>, node: &Node, name: &str) -> Option<String> {
     servers.tls_spec?;
     match &servers.config_for(node).setting(name)?.value {
         SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),

@@ -10,7 +10,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
-        if replicates && deployment.complete && deployment.nodes.len() > 1 {
+        if replicates && deployment.all_nodes_resolved && deployment.nodes.len() > 1 {
             diagnostics.append(check_deployment(deployment));
         }
     }
@@ -23,7 +23,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let span = servers.config_for(node).span_or_node(SETTING);
+        let span = servers.config_for(node).setting_or_node_span(SETTING);
         if servers.config_for(node).boolean(SETTING) != Some(false) || reported.contains(&span) {
             continue;
         }
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn each_spec_line_is_reported_once() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let (head, _) = spec.split_once("\n[redis.sessions.config]").unwrap();
         assert_eq!(
             rule_names(&format!(

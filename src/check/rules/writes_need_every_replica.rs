@@ -2,7 +2,7 @@
 
 use super::impossible_writes::describe_replicas;
 use crate::check::failover::{
-    FaultTolerance, fault_tolerance, possible_primaries, replicas_to_write, requires_replicas_to_write,
+    FaultTolerance, fault_tolerance, min_replicas_to_write, possible_primaries, requires_replicas_to_write,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         // Deployments that declare `survives` are left to the rule `does-not-survive`.
         let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if deployment.complete && !declares_survives && requires_replicas_to_write(deployment) {
+        if deployment.all_nodes_resolved && !declares_survives && requires_replicas_to_write(deployment) {
             diagnostics.append(check_deployment(deployment));
         }
     }
@@ -27,9 +27,9 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replicas) in possible_primaries(deployment) {
-        let span = servers.config_for(node).span_or_node(SETTING);
-        let required =
-            replicas_to_write(&servers.config_for(node)).and_then(|required| usize::try_from(required).ok());
+        let span = servers.config_for(node).setting_or_node_span(SETTING);
+        let required = min_replicas_to_write(&servers.config_for(node))
+            .and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
             continue;
         }
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn declared_survival_is_left_to_does_not_survive() {
-        let spec = &super::RULE.failing().spec;
+        let spec = &super::RULE.failing_example().spec;
         let survives = |kind: &str| {
             rule_names(&spec.replace("quorum = 2 }", &format!("quorum = 2 }}\nsurvives = \"{kind}\"")))
         };

@@ -1,8 +1,10 @@
 //! Parses the `--url` arguments of `analyze`. Error messages never quote a URL, because it may contain a password.
 
 use crate::cli::args::ConnectionArgs;
-use crate::cli::drift::access::{password, tls};
-use crate::live::{Address, ConnectOptions, Credentials, LoginSource, PasswordSource, Route, TlsClient};
+use crate::cli::drift::access::{password_from_env, read_tls_settings};
+use crate::live::{
+    Address, ConnectOptions, ConnectionDetails, Credentials, LoginSource, PasswordSource, TlsClient,
+};
 use crate::pipeline::measure::Endpoint;
 
 /// Builds one endpoint per URL. They are treated as a single deployment, named after the first address.
@@ -12,17 +14,22 @@ pub(super) fn endpoints(urls: &[String], args: &ConnectionArgs) -> Result<Vec<En
         let (address, user, has_tls) = parse(url)?;
         let user = user.map(str::to_owned).or(args.user.clone());
         let server = ConnectOptions {
-            login: password().map(|password| Credentials { user: user.clone(), password }),
-            tls: if has_tls { Some(TlsClient::new(&tls(&args.tls)?)?) } else { None },
+            login: password_from_env().map(|password| Credentials { user: user.clone(), password }),
+            tls: if has_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
             ..ConnectOptions::new(&address)
         };
         let login = Some(LoginSource { user, password: PasswordSource::Override });
         endpoints.push(Endpoint {
             group: endpoints.first().map_or(address.to_string(), |first| first.group.clone()),
             name: address.to_string(),
-            declared: None,
-            route: Route { address, via: None, login, tls_options: Vec::new() },
-            server: Ok(server),
+            spec_node: None,
+            connection_details: ConnectionDetails {
+                address,
+                address_override: None,
+                login,
+                tls_cli_args: Vec::new(),
+            },
+            connect_options: Ok(server),
         });
     }
     Ok(endpoints)

@@ -5,20 +5,20 @@ use std::path::{Path, PathBuf};
 use super::super::args::{ConnectionArgs, TlsArgs, Via};
 use super::via;
 use crate::files::LocalSecrets;
-use crate::files::{read_argument, read_unconfined};
+use crate::files::{read_cli_file, read_unconfined};
 use crate::live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use crate::model::{AnyNode, Model};
 use crate::servers::text::acl::Sensitive;
 
 /// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
-pub(in crate::cli) fn password() -> Option<Sensitive<Vec<u8>>> {
+pub(in crate::cli) fn password_from_env() -> Option<Sensitive<Vec<u8>>> {
     let password = std::env::var_os("REDISCLI_AUTH").filter(|value| !value.is_empty())?;
     Some(Sensitive(password.into_encoded_bytes()))
 }
 
 impl ConnectionArgs {
     /// The paths of all files that the arguments name.
-    pub(in crate::cli) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+    pub(in crate::cli) fn file_paths_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let via =
             self.via.iter_mut().filter_map(|via| if let Via::File(path) = via { Some(path) } else { None });
         [&mut self.tls.cacert, &mut self.tls.cert, &mut self.tls.key].into_iter().flatten().chain(via)
@@ -36,7 +36,7 @@ pub(in crate::cli) fn access<'s>(
     nodes: &[AnyNode<'_>],
     secrets: &'s LocalSecrets,
 ) -> Result<FleetAccess<'s>, String> {
-    let password = password();
+    let password = password_from_env();
     let login = (args.user.is_some() || password.is_some()).then(|| LoginOverride {
         user: args.user.clone(),
         password,
@@ -45,19 +45,19 @@ pub(in crate::cli) fn access<'s>(
     });
     Ok(FleetAccess {
         login,
-        tls: tls(&args.tls)?,
-        tls_options: tls_options(&args.tls),
-        via: via::addresses(&args.via, model)?,
+        tls: read_tls_settings(&args.tls)?,
+        tls_cli_args: redis_cli_tls_args(&args.tls),
+        address_overrides: via::address_overrides(&args.via, model)?,
         without_napi_ids: args.without_napi_ids,
         secrets,
-        read: &|path: &Path| read_unconfined(path).ok(),
+        read_file: &|path: &Path| read_unconfined(path).ok(),
         timeouts: args.timeouts(),
         concurrency: args.parallel.into(),
     })
 }
 
 /// The TLS arguments to repeat in suggested redis-cli commands.
-fn tls_options(args: &TlsArgs) -> Vec<String> {
+fn redis_cli_tls_args(args: &TlsArgs) -> Vec<String> {
     let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
     let options = [
         ("--cacert", path(&args.cacert)),
@@ -70,10 +70,10 @@ fn tls_options(args: &TlsArgs) -> Vec<String> {
 }
 
 /// Reads the certificate and key files that the arguments name.
-pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
+pub(in crate::cli) fn read_tls_settings(args: &TlsArgs) -> Result<TlsSettings, String> {
     let read = |path: &Option<PathBuf>| match path {
         None => Ok(None),
-        Some(path) => match read_argument(path) {
+        Some(path) => match read_cli_file(path) {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) => Err(format!("cannot read {}: {error}", path.display())),
         },
@@ -82,7 +82,7 @@ pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
         ca_certs: read(&args.cacert)?,
         certificate: read(&args.cert)?,
         key: read(&args.key)?,
-        name: args.sni.clone(),
+        server_name: args.sni.clone(),
         skip_name_check: args.no_verify_name,
         insecure: args.insecure,
     })

@@ -8,8 +8,8 @@ use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
 use crate::diagnostic::pluralize;
-use crate::files::{read_argument, write_atomic};
-use crate::pipeline::clock::in_days;
+use crate::files::{read_cli_file, write_atomic};
+use crate::pipeline::clock::days_from_today;
 use crate::report::drift::DriftReport;
 use crate::report::{self, PrintOptions};
 use crate::spec::secrets;
@@ -40,7 +40,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
         (None, None) => return Ok(None),
     };
     let name = path.display().to_string();
-    let bytes = match read_argument(path) {
+    let bytes = match read_cli_file(path) {
         Ok(bytes) => bytes,
         Err(error) if is_overwriting && error.is_not_found() => return Ok(None),
         Err(error) => return Err(format!("cannot read {name}: {error}").into()),
@@ -53,9 +53,11 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     match Baseline::read(&name, &text) {
         Ok(baseline) => Ok(Some((name, baseline))),
         Err((sources, diagnostics)) => {
-            let redact: Vec<_> =
-                sources.with_ids().flat_map(|(id, source)| secrets::in_layer(id, source)).collect();
-            let options = PrintOptions { color: output.color_err(), redact: &redact };
+            let redact: Vec<_> = sources
+                .with_ids()
+                .flat_map(|(id, source)| secrets::secret_spans_in_layer(id, source))
+                .collect();
+            let options = PrintOptions { color: output.stderr_uses_color(), redact: &redact };
             output.eprint(report::human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }
@@ -74,7 +76,7 @@ pub(super) fn write(
         report.model,
         report.nodes,
         report.deny_expected,
-        in_days(DEFAULT_VALIDITY_DAYS),
+        days_from_today(DEFAULT_VALIDITY_DAYS),
     );
     write_atomic(path, text.as_bytes(), 0o644)?;
     let mut line = format!("{} accepts {}", path.display(), pluralize(count, "difference"));

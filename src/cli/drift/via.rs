@@ -5,20 +5,20 @@ use std::path::Path;
 
 use super::super::args::{Via, parse_address_pair};
 use crate::diagnostic::closest_match;
-use crate::files::read_argument;
+use crate::files::read_cli_file;
 use crate::live::{Address, declared_address};
 use crate::model::{AnyNode, Model};
 
 /// Where an override was written, and its (declared, actual) addresses.
-type Mapping = (String, (Address, Address));
+type AddressOverride = (String, (Address, Address));
 
 /// Maps a node's address in the spec to the address to connect to instead. Fails if an override matches no node.
-pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, Address>, String> {
-    let mut list: Vec<Mapping> = Vec::new();
+pub(super) fn address_overrides(args: &[Via], model: &Model) -> Result<BTreeMap<String, Address>, String> {
+    let mut list: Vec<AddressOverride> = Vec::new();
     for arg in args {
         match arg {
             Via::Pair(pair) => list.push(("--via".to_owned(), (**pair).clone())),
-            Via::File(path) => list.extend(read_mappings(path)?),
+            Via::File(path) => list.extend(read_override_file(path)?),
         }
     }
     let known: Vec<String> =
@@ -38,17 +38,17 @@ pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, 
     if errors.is_empty() { Ok(addresses) } else { Err(errors.join("\nerror: ")) }
 }
 
-fn read_mappings(path: &Path) -> Result<Vec<Mapping>, String> {
+fn read_override_file(path: &Path) -> Result<Vec<AddressOverride>, String> {
     let name = path.display();
-    let text = read_argument(path)
+    let text = read_cli_file(path)
         .and_then(|bytes| Ok(String::from_utf8(bytes)?))
         .map_err(|error| format!("cannot read {name}: {error}"))?;
-    let (list, errors) = read(&name.to_string(), &text);
+    let (list, errors) = parse_override_lines(&name.to_string(), &text);
     if errors.is_empty() { Ok(list) } else { Err(errors.join("\nerror: ")) }
 }
 
 /// Reads lines `ADDRESS=ADDRESS`, and ignores empty lines and comments. Returns the errors separately.
-fn read(name: &str, text: &str) -> (Vec<Mapping>, Vec<String>) {
+fn parse_override_lines(name: &str, text: &str) -> (Vec<AddressOverride>, Vec<String>) {
     let (mut list, mut errors) = (Vec::new(), Vec::new());
     for (number, line) in text.lines().enumerate() {
         let line = line.trim();
@@ -72,7 +72,7 @@ mod tests {
     fn every_bad_line_of_a_file_is_reported_with_its_number() {
         let text =
             "# tunnels\n\n 10.0.1.11:6379 = 127.0.0.1:16379\n10.0.1.12:6379\n[::1]:1=[::2]:2\n:1=a:2\n";
-        let (list, errors) = read("f", text);
+        let (list, errors) = parse_override_lines("f", text);
         let list: Vec<String> =
             list.iter().map(|(location, (from, to))| format!("{location} {from} {to}")).collect();
         assert_eq!(list, ["f:3 10.0.1.11:6379 127.0.0.1:16379", "f:5 [::1]:1 [::2]:2"]);

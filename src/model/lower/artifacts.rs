@@ -22,7 +22,7 @@ pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> 
         Some(_) => usize::MAX,
         None => 0,
     };
-    let incomplete = lowering.lossy || dir.is_partial || artifacts.len() < declared;
+    let incomplete = lowering.has_parse_errors || dir.has_unreadable_file || artifacts.len() < declared;
     CustomTemplates { dir, artifacts, incomplete }
 }
 
@@ -39,7 +39,7 @@ fn lower_artifact(
     let lowered = CustomArtifact {
         name: name.clone(),
         template: artifact.template.clone()?,
-        per: artifact.per?.value,
+        scope: artifact.per?.value,
         path: artifact.path.clone()?.map(|path| path.0),
         mode: artifact.mode.map_or(DEFAULT_MODE, |mode| mode.value.0),
         engines: artifact.engines.iter().flat_map(|list| &list.value).map(|engine| engine.value).collect(),
@@ -55,7 +55,7 @@ fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &Spann
         return true;
     }
     let Some(dir_path) = &dir.path else {
-        if !layers.is_partial && !layers.root.entries.contains_key("templates") {
+        if !layers.has_missing_layer && !layers.root.entries.contains_key("templates") {
             let title = format!("`{}` needs a template folder", template.value.escape_debug());
             lowering.diagnostics.push(
                 Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
@@ -64,7 +64,7 @@ fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &Spann
         }
         return false;
     };
-    if !dir.is_partial {
+    if !dir.has_unreadable_file {
         let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), dir_path.value);
         let names = || dir.files.iter().map(|file| file.name.as_str());
         let diagnostic = Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
@@ -109,7 +109,10 @@ fn check_filters(lowering: &mut Lowering<'_>, name: &Spanned<String>, artifact: 
 #[allow(clippy::option_option, reason = "no list means all deployments, an invalid list means none")]
 fn deployments(lowering: &mut Lowering<'_>, artifact: &ArtifactSpec) -> Option<Option<Vec<String>>> {
     let Some(names) = &artifact.deployments else { return Some(None) };
-    let known: Vec<String> =
-        names.iter().filter(|name| lowering.has_deployment(name)).map(|name| name.value.clone()).collect();
+    let known: Vec<String> = names
+        .iter()
+        .filter(|name| lowering.check_deployment_declared(name))
+        .map(|name| name.value.clone())
+        .collect();
     (known.len() == names.len()).then_some(Some(known))
 }

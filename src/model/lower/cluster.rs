@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Lowering;
 use super::nodes::{BareNode, report_no_hosts};
-use super::redis::{DEFAULT_PORT, NodeLayout, required};
+use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::placement::{self, Placement, PlacementHost, PlacementProblem, PlacementRequest};
 use crate::model::topology::{NodeId, Shard, ShardId, Topology};
@@ -16,10 +16,10 @@ pub(super) fn place(
     spec: &RedisSpec,
     topology: Spanned<TopologyKind>,
 ) -> Option<NodeLayout> {
-    let hosts = required(lowering, spec.hosts.as_ref(), "hosts", name, topology);
-    let shards = required(lowering, spec.shards.as_ref(), "shards", name, topology);
+    let hosts = require_key(lowering, spec.hosts.as_ref(), "hosts", name, topology);
+    let shards = require_key(lowering, spec.shards.as_ref(), "shards", name, topology);
     let replicas = replicas(lowering, spec, name);
-    let listed: Vec<_> = hosts?.value.iter().map(|host| (host, lowering.host(host))).collect();
+    let listed: Vec<_> = hosts?.value.iter().map(|host| (host, lowering.resolve_host(host))).collect();
     report_no_hosts(lowering, name, hosts?);
     // An undefined host would shift every node, so nothing is placed.
     let resolved_hosts: Option<Vec<_>> = listed.into_iter().map(|(host, id)| Some((host, id?))).collect();
@@ -37,7 +37,7 @@ pub(super) fn place(
         hosts: &placement_hosts,
         shards,
         replicas: replicas?,
-        port: spec.port.map_or(DEFAULT_PORT, |port| port.value.0),
+        base_port: spec.port.map_or(DEFAULT_PORT, |port| port.value.0),
         pins: &spec.pins,
     };
     let placement = placement::place(&request);
@@ -55,8 +55,13 @@ pub(super) fn place(
     if placement.nodes.is_empty() {
         return None;
     }
-    let base_port = Spanned::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
-    Some(node_layout(&placement, &resolved_hosts.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base_port, lowering))
+    let base_port = Spanned::new(request.base_port, spec.port.map_or(hosts?.span, |port| port.span));
+    Some(node_layout(
+        &placement,
+        &resolved_hosts.iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+        base_port,
+        lowering,
+    ))
 }
 
 fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String>) -> Option<u16> {
@@ -117,5 +122,5 @@ fn node_layout(
             Some(Shard { id, primary: *primary, replicas: replicas.to_vec(), slots: shard.slots.clone() })
         })
         .collect();
-    NodeLayout { bare_nodes, topology: Topology::Cluster { shards }, complete: true }
+    NodeLayout { bare_nodes, topology: Topology::Cluster { shards }, all_nodes_resolved: true }
 }

@@ -83,11 +83,11 @@ impl ConfigContext<'_> {
 pub(super) struct MergedConfig {
     pub(super) settings: Settings,
     /// Names set with `{ override = … }`, which take precedence over derived values.
-    pub(super) forced: Vec<String>,
+    pub(super) forced_settings: Vec<String>,
     /// Names with invalid values.
-    pub(super) invalid: BTreeSet<String>,
+    pub(super) invalid_settings: BTreeSet<String>,
     /// Options whose value memcached misinterprets. They are still checked for conflicts with other options.
-    pub(super) misread: BTreeMap<String, Span>,
+    pub(super) misread_options: BTreeMap<String, Span>,
 }
 
 impl MergedConfig {
@@ -111,7 +111,7 @@ pub(super) fn merge_config(
         let name = known.unwrap_or(&unset.name);
         let removed = merged.settings.remove(name).is_some();
         let inherited = parent.is_some_and(|parent| parent.get(name).is_some());
-        if !removed && !inherited && !unset.used {
+        if !removed && !inherited && !unset.removed_entry {
             let title = format!("`unset` removes `{}`, but nothing sets it", unset.name.value);
             let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
                 .help("remove the name, or correct its spelling")
@@ -125,7 +125,7 @@ pub(super) fn merge_config(
         let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
             Ok(resolved) => resolved,
             Err(name) => {
-                merged.invalid.insert(name);
+                merged.invalid_settings.insert(name);
                 continue;
             }
         };
@@ -135,7 +135,7 @@ pub(super) fn merge_config(
                 diagnostic.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&diagnostic.span())
             });
             diagnostics.push(alias_conflict(entry, other, context));
-            merged.invalid.insert(resolved.name().to_owned());
+            merged.invalid_settings.insert(resolved.name().to_owned());
             continue;
         }
         merge_entry(merged, parent, level, entry, &resolved, context, diagnostics);
@@ -152,24 +152,24 @@ fn merge_entry(
     diagnostics: &mut Diagnostics,
 ) {
     let name = resolved.name().to_owned();
-    let Some(parsed) = setting::value(entry, resolved, context, diagnostics) else {
-        merged.invalid.insert(name);
+    let Some(parsed) = setting::parse_entry(entry, resolved, context, diagnostics) else {
+        merged.invalid_settings.insert(name);
         return;
     };
     let removed = merged.settings.remove(&name);
     let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
     // Highest precedence first: lower layers of the same table, then earlier tables.
-    let layers = entry.overrode.iter().rev().map(|span| level.origin(*span));
+    let layers = entry.overridden_spans.iter().rev().map(|span| level.origin(*span));
     let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
     if parsed.is_suspect {
-        merged.invalid.insert(name.clone());
+        merged.invalid_settings.insert(name.clone());
     }
-    merged.forced.retain(|other| *other != name);
-    if parsed.forced {
-        merged.forced.push(name.clone());
+    merged.forced_settings.retain(|other| *other != name);
+    if parsed.is_override {
+        merged.forced_settings.push(name.clone());
     }
-    merged.misread.remove(&name);
-    merged.misread.extend(parsed.misread.map(|span| (name.clone(), span)));
+    merged.misread_options.remove(&name);
+    merged.misread_options.extend(parsed.misread_span.map(|span| (name.clone(), span)));
     // A memcached flag set to `false` is left off the command line.
     if parsed.value == SettingValue::Lines(Vec::new()) {
         return;

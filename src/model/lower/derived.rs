@@ -13,7 +13,7 @@ use crate::model::origin::{Derivation, Origin};
 use crate::model::settings::{Setting, SettingValue};
 use crate::model::topology::{Host, Login, Tls, User};
 use crate::servers::catalog::{self, Target};
-use crate::servers::value::{Value, fold_lines};
+use crate::servers::value::{Value, combine_lines};
 use crate::spec::{RedisSpec, SecretRef, TlsSpec, TopologyKind};
 
 /// A derived setting before validation.
@@ -33,7 +33,7 @@ enum DerivedValue {
     Secret(SecretRef),
 }
 
-fn args<A: Into<String>>(
+fn setting_from_args<A: Into<String>>(
     name: &'static str,
     args: impl IntoIterator<Item = A>,
     derivation: Derivation,
@@ -43,7 +43,11 @@ fn args<A: Into<String>>(
     DerivedSetting { name, value, derivation, span, is_default: false }
 }
 
-fn secret(name: &'static str, secret: &Spanned<SecretRef>, derivation: Derivation) -> DerivedSetting {
+fn setting_from_secret(
+    name: &'static str,
+    secret: &Spanned<SecretRef>,
+    derivation: Derivation,
+) -> DerivedSetting {
     DerivedSetting {
         name,
         value: DerivedValue::Secret(secret.value.clone()),
@@ -54,7 +58,7 @@ fn secret(name: &'static str, secret: &Spanned<SecretRef>, derivation: Derivatio
 }
 
 /// The derived settings that all nodes of a deployment share.
-pub(super) fn shared(
+pub(super) fn deployment_settings(
     spec: &RedisSpec,
     topology: Spanned<TopologyKind>,
     replication: Option<&Login>,
@@ -63,36 +67,41 @@ pub(super) fn shared(
     let mut settings = Vec::new();
     let in_cluster = topology.value == TopologyKind::Cluster;
     let word = if in_cluster { "yes" } else { "no" };
-    let mut enabled = args("cluster-enabled", [word], Derivation::Topology, topology.span);
+    let mut enabled = setting_from_args("cluster-enabled", [word], Derivation::Topology, topology.span);
     enabled.is_default = !in_cluster;
     settings.push(enabled);
     if let Some(login) = replication {
         if let Some(user) = &login.user {
-            settings.push(args("masteruser", [user.value.as_str()], Derivation::Replication, user.span));
+            settings.push(setting_from_args(
+                "masteruser",
+                [user.value.as_str()],
+                Derivation::Replication,
+                user.span,
+            ));
         } else if spec.users.is_empty() {
             // Replicas authenticate as the default user, so it needs their password.
-            settings.push(secret("requirepass", &login.password, Derivation::Replication));
+            settings.push(setting_from_secret("requirepass", &login.password, Derivation::Replication));
         }
-        settings.push(secret("masterauth", &login.password, Derivation::Replication));
+        settings.push(setting_from_secret("masterauth", &login.password, Derivation::Replication));
     }
     if let (Some(tls), Some(spec)) = (tls, &spec.tls) {
-        settings.extend(certificates(spec));
+        settings.extend(certificate_settings(spec));
         if tls.replication {
             settings.push(tls_replication(tls));
         }
         if tls.cluster_bus {
-            settings.push(args("tls-cluster", ["yes"], Derivation::Tls, tls.span));
+            settings.push(setting_from_args("tls-cluster", ["yes"], Derivation::Tls, tls.span));
         }
     }
     settings
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
-    args("tls-replication", ["yes"], Derivation::Tls, tls.span)
+    setting_from_args("tls-replication", ["yes"], Derivation::Tls, tls.span)
 }
 
 /// The certificates of a TLS table, for both servers and sentinels.
-pub(super) fn certificates(spec: &TlsSpec) -> Vec<DerivedSetting> {
+pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
     let mut settings = Vec::new();
     let paths = [
         ("tls-cert-file", &spec.cert_file),
@@ -102,11 +111,11 @@ pub(super) fn certificates(spec: &TlsSpec) -> Vec<DerivedSetting> {
     ];
     for (name, path) in paths {
         if let Some(path) = path {
-            settings.push(args(name, [path.value.as_str()], Derivation::Tls, path.span));
+            settings.push(setting_from_args(name, [path.value.as_str()], Derivation::Tls, path.span));
         }
     }
     if let Some(password) = &spec.key_file_password {
-        settings.push(secret("tls-key-file-pass", password, Derivation::Tls));
+        settings.push(setting_from_secret("tls-key-file-pass", password, Derivation::Tls));
     }
     if let Some(clients) = spec.auth_clients {
         use crate::spec::AuthClients;
@@ -115,7 +124,7 @@ pub(super) fn certificates(spec: &TlsSpec) -> Vec<DerivedSetting> {
             AuthClients::Optional => "optional",
             AuthClients::No => "no",
         };
-        settings.push(args("tls-auth-clients", [word], Derivation::Tls, clients.span));
+        settings.push(setting_from_args("tls-auth-clients", [word], Derivation::Tls, clients.span));
     }
     settings
 }
@@ -129,13 +138,14 @@ pub(super) struct NodeInputs<'a> {
 }
 
 /// `bind`, `dir` and the ports of a server or sentinel.
-pub(super) fn listening(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
+pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
     let NodeInputs { bare, host, tls, data_dir } = inputs;
     let mut settings = vec![
-        args("bind", bind(host), Derivation::HostAddress, host.address.span),
-        args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span),
+        setting_from_args("bind", bind(host), Derivation::HostAddress, host.address.span),
+        setting_from_args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span),
     ];
-    let port = |name, number: u32, span| args(name, [number.to_string()], Derivation::Port, span);
+    let port =
+        |name, number: u32, span| setting_from_args(name, [number.to_string()], Derivation::Port, span);
     let node_port = u32::from(bare.port);
     match tls {
         None => settings.push(port("port", node_port, bare.port_span)),
@@ -147,7 +157,7 @@ pub(super) fn listening(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
                 settings.push(port("tls-port", number, tls_port.span));
             }
             _ => {
-                settings.push(args("port", ["0"], Derivation::Tls, tls.span));
+                settings.push(setting_from_args("port", ["0"], Derivation::Tls, tls.span));
                 settings.push(port("tls-port", node_port, bare.port_span));
             }
         },
@@ -163,7 +173,7 @@ fn bind(host: &Host) -> Vec<String> {
 }
 
 /// The announced address and the ACL file of a Redis or Valkey node.
-pub(super) fn announced(
+pub(super) fn announce_and_acl_settings(
     inputs: &NodeInputs<'_>,
     kind: TopologyKind,
     users: Option<Span>,
@@ -173,10 +183,20 @@ pub(super) fn announced(
     let mut settings = Vec::new();
     match (kind, host.ip()) {
         (TopologyKind::Replicated | TopologyKind::Sentinel, _) => {
-            settings.push(args("replica-announce-ip", address, Derivation::HostAddress, host.address.span));
+            settings.push(setting_from_args(
+                "replica-announce-ip",
+                address,
+                Derivation::HostAddress,
+                host.address.span,
+            ));
         }
         (TopologyKind::Cluster, Some(IpAddr::V4(_) | IpAddr::V6(_))) => {
-            settings.push(args("cluster-announce-ip", address, Derivation::HostAddress, host.address.span));
+            settings.push(setting_from_args(
+                "cluster-announce-ip",
+                address,
+                Derivation::HostAddress,
+                host.address.span,
+            ));
         }
         // A cluster's nodes know each other by IP address only.
         (TopologyKind::Standalone, _) | (TopologyKind::Cluster, None) => {}
@@ -192,7 +212,7 @@ pub(super) fn first_user_span(users: &[User]) -> Option<Span> {
 /// The `aclfile` directive. `users` is the span that it is attributed to.
 pub(super) fn acl_file(data_dir: &Spanned<String>, users: Span) -> DerivedSetting {
     let path = format!("{}/users.acl", data_dir.value.trim_end_matches('/'));
-    args("aclfile", [path], Derivation::Users, users)
+    setting_from_args("aclfile", [path], Derivation::Users, users)
 }
 
 /// Validated settings by target, directive and arguments. Most nodes derive the same values, so each is validated
@@ -254,10 +274,10 @@ pub(super) fn add_setting(
     diagnostics: &mut Diagnostics,
 ) {
     let name = &setting.name;
-    if explicit.iter().any(|layer| layer.invalid.contains(name)) {
+    if explicit.iter().any(|layer| layer.invalid_settings.contains(name)) {
         return;
     }
-    let forced = explicit.iter().any(|layer| layer.forced.contains(name));
+    let forced = explicit.iter().any(|layer| layer.forced_settings.contains(name));
     match explicit.iter().find_map(|layer| layer.settings.get(name)) {
         Some(written) if forced || written.value == setting.value => return,
         // Keep the derived value, so that nothing else is reported about the manual one.
@@ -272,7 +292,7 @@ pub(super) fn add_setting(
 }
 
 /// A derived setting of Sentinel or memcached.
-pub(super) fn text(name: &str, value: String, derivation: Derivation, span: Span) -> Setting {
+pub(super) fn setting_from_text(name: &str, value: String, derivation: Derivation, span: Span) -> Setting {
     Setting {
         name: name.to_owned(),
         directive: None,
@@ -296,7 +316,7 @@ pub(super) fn check_explicit_tls(
     let written: Vec<(String, Span)> = ["tls-port", "tls-replication", "tls-cluster"]
         .into_iter()
         .filter_map(|name| explicit.settings.get(name))
-        .filter(|setting| is_on(setting) && !explicit.forced.contains(&setting.name))
+        .filter(|setting| is_on(setting) && !explicit.forced_settings.contains(&setting.name))
         .filter_map(|setting| Some((setting.name.clone(), setting.origin.span()?)))
         .collect();
     let ((name, span), others) = written.split_first()?;
@@ -309,7 +329,7 @@ pub(super) fn check_explicit_tls(
     for (name, span) in others {
         diagnostic = diagnostic.related(*span, format!("`{name}` follows from it too"));
     }
-    explicit.invalid.extend(written.into_iter().map(|(name, _)| name));
+    explicit.invalid_settings.extend(written.into_iter().map(|(name, _)| name));
     Some(diagnostic)
 }
 
@@ -344,7 +364,7 @@ fn validate(
         DerivedValue::Secret(secret) => SettingValue::Secret(secret.clone()),
         DerivedValue::Args(args) => {
             let line: Vec<&[u8]> = args.iter().map(String::as_bytes).collect();
-            let folded = fold_lines(directive, &[line], target);
+            let folded = combine_lines(directive, &[line], target);
             if let Some((_, reason)) =
                 folded.validations.first().and_then(|validation| validation.rejection())
             {

@@ -6,9 +6,9 @@ use super::resolve::{
 };
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::servers::catalog::{
-    self, Directive, DirectiveFacts, Engine, SettingOwner, Target, ValueKind, WithoutFeature,
+    self, Directive, DirectiveFacts, Engine, MissingFeatureBehavior, SettingOwner, Target, ValueKind,
 };
-use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive};
+use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive_outcome};
 
 /// The facts of the newest version of the target that has the directive.
 pub(super) fn newest_facts(
@@ -26,7 +26,7 @@ pub(super) fn resolve(
 ) -> Result<ResolvedName, String> {
     let target = context.target;
     let Some(directive) = catalog::directive(target, name) else {
-        if unknown_directive(name, 1, target) == UnknownDirectiveOutcome::MaybeModuleSetting {
+        if unknown_directive_outcome(name, 1, target) == UnknownDirectiveOutcome::MaybeModuleSetting {
             return Ok(ResolvedName::Unchecked(name.value.clone()));
         }
         return report_unknown(name, &catalog::suggest(target, target.versions, name), context, diagnostics);
@@ -91,7 +91,7 @@ fn missing_feature(
 ) -> Option<Diagnostic> {
     let target = context.target;
     let all = directive.at(target.versions.first).into_iter().chain([newest]);
-    let feature_gated = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
+    let feature_gated = all.filter(|facts| facts.without_feature == MissingFeatureBehavior::Unknown);
     let feature =
         feature_gated.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
     let title = format!("`{}` needs a build with {feature}", name.value);
@@ -152,7 +152,7 @@ mod tests {
             .filter_map(|diagnostic| diagnostic.title.split('`').nth(1))
             .collect();
         assert_eq!(unknown, ["frob-watch", "frob-server", "frob-all", "frob_size", "frob-mode", "frob_on"]);
-        let checked = compiled.checked().unwrap_or_else(|| panic!("{:?}", compiled.diagnostics));
+        let checked = compiled.checked_model().unwrap_or_else(|| panic!("{:?}", compiled.diagnostics));
         let artifacts = render_all(&checked, &RenderOptions::default()).unwrap();
         let text: String =
             artifacts.iter().map(|artifact| String::from_utf8_lossy(&artifact.bytes)).collect();

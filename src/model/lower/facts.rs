@@ -22,7 +22,10 @@ impl LearnedCatalogs {
     pub(super) fn read(layers: &Layers, diagnostics: &mut Diagnostics) -> Self {
         let initial_diagnostic_count = diagnostics.len();
         let learned = layers.facts.iter().filter_map(|file| catalog(file, diagnostics)).collect();
-        LearnedCatalogs { learned, incomplete: layers.has_invalid_facts || diagnostics.len() > initial_diagnostic_count }
+        LearnedCatalogs {
+            learned,
+            incomplete: layers.has_invalid_facts || diagnostics.len() > initial_diagnostic_count,
+        }
     }
 
     /// The catalog of the newest learned release in `versions`, or else the built-in one.

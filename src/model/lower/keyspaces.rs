@@ -11,12 +11,14 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     let spec = lowering.spec;
     let keyspaces: Vec<Keyspace> =
         spec.keyspaces.iter().filter_map(|(name, record)| keyspace(lowering, name, record)).collect();
-    if lowering.lossy {
+    if lowering.has_parse_errors {
         return keyspaces;
     }
     for (deployment, record) in spec.redis.iter().chain(spec.valkey.iter()) {
         let names = record.users.iter().flat_map(|(_, user)| user.keyspace_names());
-        lowering.diagnostics.extend(names.filter_map(|name| check_reference(spec, &keyspaces, name, deployment)));
+        lowering
+            .diagnostics
+            .extend(names.filter_map(|name| check_reference(spec, &keyspaces, name, deployment)));
     }
     for keyspace in &keyspaces {
         let names = keyspace.spec.atomic_with.iter().flat_map(|names| &names.value);
@@ -28,7 +30,8 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
 }
 
 fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
-    let deployment = spec.deployment.clone().filter(|deployment| lowering.has_deployment(deployment))?;
+    let deployment =
+        spec.deployment.clone().filter(|deployment| lowering.check_deployment_declared(deployment))?;
     let key = spec.key.clone().filter(|_| !has_errors(lowering, name))?;
     let data_type = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
     let default_strategy = if matches!(data_type.value, DataType::String | DataType::Hash) {
@@ -50,7 +53,7 @@ fn has_errors(lowering: &Lowering<'_>, name: &str) -> bool {
     let Some(RawValue::Table(table)) = keyspaces.get(name).map(|node| &node.value) else { return true };
     let is_in_table =
         |span: Span| table.entries.values().any(|entry| span == entry.key_span || span == entry.value.span);
-    lowering.lossy || lowering.diagnostics.iter().filter_map(Diagnostic::span).any(is_in_table)
+    lowering.has_parse_errors || lowering.diagnostics.iter().filter_map(Diagnostic::span).any(is_in_table)
 }
 
 fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
@@ -59,7 +62,7 @@ fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
             *is_int |= key.parameters().any(|parameter| parameter == (name, true));
         }
     }
-    Tag { name: identifier(&tag.fill(|_, _| ":")), key: tag }
+    Tag { name: identifier(&tag.substitute(|_, _| ":")), key: tag }
 }
 
 /// Reports a reference to a keyspace that is undefined or belongs to another deployment.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
-use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
 use super::redis::profile_configs;
 use super::service::service;
 use super::target::target;
@@ -61,7 +61,7 @@ fn deployment(
     if let Some(config) = &spec.config {
         merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
-    let mut invalid = shared.invalid.clone();
+    let mut invalid = shared.invalid_settings.clone();
     let mut misread = BTreeSet::new();
     let mut nodes = Vec::new();
     for bare in &bare_nodes {
@@ -87,9 +87,9 @@ fn deployment(
             );
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
-        invalid.extend(merged.invalid);
-        misread.extend(merged.misread.into_keys());
-        let port = merged.settings.get("port").and_then(|port| port.text()?.parse().ok());
+        invalid.extend(merged.invalid_settings);
+        misread.extend(merged.misread_options.into_keys());
+        let port = merged.settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
         nodes.push(Node {
             id: bare.id.clone(),
             host: bare.host,
@@ -100,7 +100,7 @@ fn deployment(
     }
     if complete {
         let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
-        report_undefined(lowering, name, &spec.nodes, &names);
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
     let mut service = service(Engine::Memcached, name, spec.service.as_ref(), spec.install_dir.as_ref());
     let declared = spec.service.as_ref();
@@ -117,14 +117,14 @@ fn deployment(
         version_span: version.span,
         nodes,
         spec: Arc::new(spec.clone()),
-        invalid,
-        misread,
+        invalid_settings: invalid,
+        misread_options: misread,
     })
 }
 
 /// The `user` option, if all nodes agree on it. The service then runs as this user.
 fn common_user(nodes: &[Node]) -> Option<String> {
-    let user = |node: &Node| node.overrides.get("user")?.text().map(str::to_owned);
+    let user = |node: &Node| node.overrides.get("user")?.first_arg().map(str::to_owned);
     let first = user(nodes.first()?)?;
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
@@ -144,7 +144,7 @@ fn derived(bare: &BareNode, host: &Host) -> [Setting; 2] {
     };
     let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
     [
-        derived::text("listen", listen, Derivation::HostAddress, host.address.span),
-        derived::text("port", bare.port.to_string(), Derivation::Port, bare.port_span),
+        derived::setting_from_text("listen", listen, Derivation::HostAddress, host.address.span),
+        derived::setting_from_text("port", bare.port.to_string(), Derivation::Port, bare.port_span),
     ]
 }

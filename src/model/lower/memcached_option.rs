@@ -19,12 +19,13 @@ pub(super) fn resolve(
             not_a_setting(definition, name)
         }
         Some(definition) => match check_available(definition, name, context) {
-            Ok(_) => return Ok(ResolvedName::Option(definition)),
+            Ok(_) => return Ok(ResolvedName::MemcachedOption(definition)),
             Err(diagnostic) => *diagnostic,
         },
         None => {
             let mut letters = without_dashes.chars();
-            let short = letters.next().filter(|_| letters.next().is_none()).and_then(memcached::flag);
+            let short =
+                letters.next().filter(|_| letters.next().is_none()).and_then(memcached::option_by_short_flag);
             let Some(definition) = short.or_else(|| memcached::option(without_dashes)) else {
                 let similar = memcached::suggest(context.target.versions, name);
                 return report_unknown(name, &similar, context, diagnostics);
@@ -144,7 +145,7 @@ pub(super) fn report_conflicts(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    if !merged.invalid.is_empty() {
+    if !merged.invalid_settings.is_empty() {
         return;
     }
     report_negations(merged, context, diagnostics);
@@ -165,7 +166,7 @@ pub(super) fn report_conflicts(
         for other in spans.filter(|other| *other != span) {
             diagnostic = diagnostic.related(other, "set here");
         }
-        let cause = merged.misread.iter().find(|(name, _)| problem.options.contains(&name.as_str()));
+        let cause = merged.misread_options.iter().find(|(name, _)| problem.options.contains(&name.as_str()));
         if let Some((_, cause)) = cause {
             diagnostic = diagnostic.caused_by(builtin::REINTERPRETED_VALUE, *cause);
         }

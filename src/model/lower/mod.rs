@@ -27,7 +27,7 @@ use derived::DerivedCache;
 use facts::LearnedCatalogs;
 use profiles::ProfileCache;
 use references::{ReferenceKind, References};
-pub(super) use resolve::{last_known, unverified_name};
+pub(super) use resolve::{last_known_version, unverified_name};
 
 use super::keyspace::Keyspace;
 use super::topology::{Host, HostId, Model, SentinelSet};
@@ -37,7 +37,7 @@ use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec
 
 /// Resolves a spec. The model contains what could be resolved; the rest is reported.
 pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Model {
-    let span = layers.main.map(Span::start_only).unwrap_or_default();
+    let span = layers.main_file_span.map(Span::shrink_to_start).unwrap_or_default();
     let hosts = hosts::hosts(spec, diagnostics);
     let facts = LearnedCatalogs::read(layers, diagnostics);
     let mut lowering = Lowering {
@@ -45,7 +45,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         facts,
         sources: &layers.sources,
         diagnostics,
-        lossy: layers.is_partial,
+        has_parse_errors: layers.has_missing_layer,
         is_imported: layers.is_imported,
         root: &layers.root,
         hosts,
@@ -58,10 +58,10 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     lowering.report_duplicate_names();
     lowering.keyspaces = keyspaces::keyspaces(&mut lowering);
     let mut deployments = redis::deployments(&mut lowering);
-    let sentinels = sentinels::sets(&mut lowering, &mut deployments);
+    let sentinels = sentinels::lower_sentinel_sets(&mut lowering, &mut deployments);
     let memcached = memcached::deployments(&mut lowering);
     let templates = artifacts::custom_templates(&mut lowering, layers);
-    lowering.report_names();
+    lowering.report_undefined_and_unused_names();
     if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
         let follow_up_rules =
@@ -91,7 +91,7 @@ struct Lowering<'a> {
     sources: &'a Sources,
     diagnostics: &'a mut Diagnostics,
     /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
-    lossy: bool,
+    has_parse_errors: bool,
     /// The spec was built from an existing server's configuration, so nothing is derived.
     is_imported: bool,
     root: &'a RawTable,
@@ -109,7 +109,7 @@ struct Lowering<'a> {
 
 impl Lowering<'_> {
     /// Looks up a host and records the reference. Undefined hosts are reported at the end.
-    fn host(&mut self, name: &Spanned<String>) -> Option<HostId> {
+    fn resolve_host(&mut self, name: &Spanned<String>) -> Option<HostId> {
         self.references.record(ReferenceKind::Host, name);
         self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok().map(HostId)
     }
@@ -127,12 +127,12 @@ impl Lowering<'_> {
 
     /// Whether a deployment has a `survives` that could not be read.
     fn survives_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
-        spec.survives.is_none() && (self.lossy || self.has_raw_key(deployment, "survives"))
+        spec.survives.is_none() && (self.has_parse_errors || self.has_raw_key(deployment, "survives"))
     }
 
     /// Whether a deployment has `replicas` that could not be read.
     fn replicas_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
-        spec.replicas.is_none() && (self.lossy || self.has_raw_key(deployment, "replicas"))
+        spec.replicas.is_none() && (self.has_parse_errors || self.has_raw_key(deployment, "replicas"))
     }
 
     /// The first key that affects authentication and could not be read.
@@ -153,8 +153,9 @@ impl Lowering<'_> {
             ("config", spec.config.is_some(), false),
             ("profiles", spec.profiles.is_some(), has_unreadable_profile),
         ];
-        let is_unreadable =
-            |key: &str, decoded: bool| !decoded && (self.lossy || self.has_raw_key(deployment, key));
+        let is_unreadable = |key: &str, decoded: bool| {
+            !decoded && (self.has_parse_errors || self.has_raw_key(deployment, key))
+        };
         let unreadable = unreadable
             .into_iter()
             .find(|(key, decoded, partly_unreadable)| *partly_unreadable || is_unreadable(key, *decoded));
@@ -173,9 +174,11 @@ impl Lowering<'_> {
             ("processes", user.processes.is_some()),
         ];
         let users = self.raw_deployment(deployment).and_then(|table| table.get("users"));
-        let Some(RawValue::Table(users)) = users.map(|node| &node.value) else { return self.lossy };
+        let Some(RawValue::Table(users)) = users.map(|node| &node.value) else {
+            return self.has_parse_errors;
+        };
         let Some(RawValue::Table(record)) = users.get(name).map(|node| &node.value) else {
-            return self.lossy;
+            return self.has_parse_errors;
         };
         // An unknown key may be a misspelling of any of them.
         let has_unknown_key = record.entries.keys().any(|key| decoded.iter().all(|(known, _)| known != key));
@@ -188,7 +191,7 @@ impl Lowering<'_> {
             return false;
         };
         let Some(RawValue::Table(record)) = sets.get(set).map(|node| &node.value) else { return false };
-        spec.auth.is_none() && (self.lossy || record.get("auth").is_some())
+        spec.auth.is_none() && (self.has_parse_errors || record.get("auth").is_some())
     }
 
     fn raw_deployment(&self, deployment: &Spanned<String>) -> Option<&RawTable> {
@@ -233,8 +236,8 @@ impl Lowering<'_> {
     }
 
     /// Reports undefined names, and unused hosts, profiles and sentinels.
-    fn report_names(&mut self) {
-        if self.lossy {
+    fn report_undefined_and_unused_names(&mut self) {
+        if self.has_parse_errors {
             return;
         }
         let spec = self.spec;
@@ -259,7 +262,8 @@ fn has_unreadable_references(spec: &Spec, layers: &Layers) -> bool {
     let deployments =
         redis.iter().flat_map(|(table, records)| records.iter().map(move |pair| (*table, pair)));
     let mut deployments = deployments.map(|(table, (name, deployment))| {
-        let has_sentinel_set = deployment.sentinel.as_ref().is_some_and(|sentinel| sentinel.set.is_some());
+        let has_sentinel_set =
+            deployment.sentinel.as_ref().is_some_and(|sentinel| sentinel.sentinel_set.is_some());
         let has_required_keys = match deployment.topology.map(|topology| topology.value) {
             None => false,
             Some(TopologyKind::Standalone | TopologyKind::Cluster) => deployment.hosts.is_some(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Lowering;
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::topology::{Host, HostId, NodeId};
-use crate::spec::{DataDir, Named, NodeSpec, Port};
+use crate::spec::{DataDir, NameMap, NodeSpec, Port};
 
 /// A node before its settings are known.
 #[derive(Debug, Clone)]
@@ -36,7 +36,7 @@ pub(super) fn bare_nodes(
     hosts: &[Spanned<String>],
     port: Option<Spanned<Port>>,
     default_port: u16,
-    specs: &Named<NodeSpec>,
+    specs: &NameMap<NodeSpec>,
 ) -> Vec<BareNode> {
     let base = port.map_or(default_port, |port| port.value.0);
     let mut nodes_per_host: BTreeMap<&str, usize> = BTreeMap::new();
@@ -46,7 +46,7 @@ pub(super) fn bare_nodes(
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut bare_nodes = Vec::new();
     for host in hosts {
-        let id = lowering.host(host);
+        let id = lowering.resolve_host(host);
         let before = seen.entry(&host.value).or_default();
         let nth = *before;
         *before += 1;
@@ -95,10 +95,10 @@ pub(super) fn report_no_hosts(
 }
 
 /// Reports `nodes` entries for nodes that the deployment does not have.
-pub(super) fn report_undefined(
+pub(super) fn report_undefined_nodes(
     lowering: &mut Lowering<'_>,
     deployment: &str,
-    specs: &Named<NodeSpec>,
+    specs: &NameMap<NodeSpec>,
     names: &[&str],
 ) {
     for entry in specs.entries() {

@@ -73,8 +73,9 @@ mod tests {
             deployment("d", 4, "7.0", "")
         );
         let model = compile_example(&spec, &[]).model.unwrap();
-        let setting =
-            |index: usize, name: &str| -> &Setting { model.deployments[index].shared.get(name).unwrap() };
+        let setting = |index: usize, name: &str| -> &Setting {
+            model.deployments[index].shared_settings.get(name).unwrap()
+        };
         let shared = |first: usize, second: usize, name: &str| {
             std::ptr::eq(setting(first, name), setting(second, name))
         };

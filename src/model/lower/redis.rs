@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
-use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived};
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::settings::{SettingValue, Settings};
-use crate::model::topology::{Deployment, Login, Node, Tls, Topology, Watch};
+use crate::model::topology::{Deployment, Login, Monitor, Node, Tls, Topology};
 use crate::model::users::{UserInputs, users};
 use crate::servers::catalog::{Engine, Target};
 use crate::servers::value::Value;
@@ -41,7 +41,7 @@ fn deployment(
     let spec = &record.value;
     let version = spec.version;
     // Look up names even if the version or a host is unknown, so that they count as used.
-    if let Some(set) = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref()) {
+    if let Some(set) = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref()) {
         lowering.references.record(ReferenceKind::Sentinels, set);
     }
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
@@ -72,21 +72,21 @@ fn deployment(
         let diagnostic = derived::check_explicit_tls(&mut explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
-    let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref());
+    let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref());
     let sentinel = sentinel.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
     let requirepass = explicit.requirepass();
     let analyze = spec.observer.as_ref().and_then(|observer| observer.analyze);
     let users = users(
         &UserInputs {
-            declared: &spec.users,
+            declared_users: &spec.users,
             keyspaces: &lowering.keyspaces,
             replication: replication.as_ref(),
-            sentinel: sentinel.as_ref(),
+            sentinel_auth: sentinel.as_ref(),
             observer: observer.as_ref(),
             samples_keys: analyze.is_some_and(|on| on.value),
             in_cluster: topology.value == TopologyKind::Cluster,
             target: &target,
-            channels_open: channels_open(&explicit.settings),
+            all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
             requirepass: requirepass.as_ref(),
             deployment: name,
             sources: lowering.sources,
@@ -94,7 +94,8 @@ fn deployment(
         lowering.diagnostics,
     );
     let mut shared = explicit.clone();
-    let mut derived_settings = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
+    let mut derived_settings =
+        derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
     derived_settings.retain(|_| !lowering.is_imported);
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
@@ -106,17 +107,17 @@ fn deployment(
         target: &target,
         version_span,
         explicit: &explicit,
-        users: derived::first_user_span(&users),
+        first_user_span: derived::first_user_span(&users),
     };
-    let mut invalid = explicit.invalid.clone();
+    let mut invalid = explicit.invalid_settings.clone();
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
     invalid.extend(lowering.survives_unreadable(name, spec).then(|| "survives".to_owned()));
     invalid.extend(lowering.replicas_unreadable(name, spec).then(|| "replicas".to_owned()));
     invalid.extend(lowering.unreadable_auth_key(name, spec));
     let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
-    if layout.complete {
-        report_undefined(lowering, name, &spec.nodes, &names);
+    if layout.all_nodes_resolved {
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
     Some(Deployment {
         name: name.clone(),
@@ -124,16 +125,16 @@ fn deployment(
         target,
         version_span,
         topology: layout.topology,
-        shared: Arc::new(shared.settings),
+        shared_settings: Arc::new(shared.settings),
         nodes,
-        complete: layout.complete,
-        lossy: lowering.lossy,
+        all_nodes_resolved: layout.all_nodes_resolved,
+        spec_partially_parsed: lowering.has_parse_errors,
         users,
         replication,
         observer,
         tls,
         spec: Arc::new(spec.clone()),
-        invalid,
+        invalid_settings: invalid,
     })
 }
 
@@ -156,14 +157,14 @@ fn needs_tls_table(
     topology: Spanned<TopologyKind>,
     target: &Target,
 ) -> bool {
-    let has_no_table = spec.tls.is_none() && !lowering.lossy && !lowering.has_raw_key(name, "tls");
+    let has_no_table = spec.tls.is_none() && !lowering.has_parse_errors && !lowering.has_raw_key(name, "tls");
     has_no_table && topology.value != TopologyKind::Standalone && target.build.tls
 }
 
 /// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
-fn channels_open(settings: &Settings) -> Option<bool> {
+fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
     match &settings.get("acl-pubsub-default")?.value {
-        SettingValue::Value(Value::Word(word)) => Some(*word == "allchannels"),
+        SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
         _ => None,
     }
 }
@@ -207,7 +208,7 @@ pub(super) struct NodeLayout {
     pub(super) bare_nodes: Vec<BareNode>,
     pub(super) topology: Topology,
     /// Whether every listed host is defined.
-    pub(super) complete: bool,
+    pub(super) all_nodes_resolved: bool,
 }
 
 fn place(
@@ -220,14 +221,14 @@ fn place(
     let spec = &record.value;
     let hosts: Vec<Spanned<String>> = match topology.value {
         TopologyKind::Standalone => {
-            let hosts = required(lowering, spec.hosts.as_ref(), "hosts", name, topology)?;
+            let hosts = require_key(lowering, spec.hosts.as_ref(), "hosts", name, topology)?;
             report_no_hosts(lowering, name, hosts);
             hosts.value.clone()
         }
         TopologyKind::Cluster => return super::cluster::place(lowering, name, spec, topology),
         TopologyKind::Replicated | TopologyKind::Sentinel => {
             let primary =
-                required(lowering, spec.initial_primary.as_ref(), "initial-primary", name, topology);
+                require_key(lowering, spec.initial_primary.as_ref(), "initial-primary", name, topology);
             let replicas = match &spec.replicas {
                 Some(Spanned { value: Replicas::Hosts(hosts), .. }) => hosts.clone(),
                 Some(Spanned { value: Replicas::PerShard(_), span }) => {
@@ -252,23 +253,23 @@ fn place(
     let topology = match topology.value {
         TopologyKind::Replicated if primary_known => Topology::Replicated { primary: 0 },
         TopologyKind::Sentinel if primary_known => {
-            Topology::Sentinel { primary: 0, watch: watch(lowering, name, spec, topology)? }
+            Topology::Sentinel { primary: 0, monitor: lower_monitor(lowering, name, spec, topology)? }
         }
         TopologyKind::Standalone => Topology::Standalone,
         _ => return None,
     };
-    Some(NodeLayout { bare_nodes, topology, complete })
+    Some(NodeLayout { bare_nodes, topology, all_nodes_resolved: complete })
 }
 
 /// Returns `field`, and reports it if it is missing.
-pub(super) fn required<'s, T>(
+pub(super) fn require_key<'s, T>(
     lowering: &mut Lowering<'_>,
     field: Option<&'s Spanned<T>>,
     key: &str,
     name: &Spanned<String>,
     topology: Spanned<TopologyKind>,
 ) -> Option<&'s Spanned<T>> {
-    if field.is_none() && !lowering.lossy && !lowering.has_raw_key(name, key) {
+    if field.is_none() && !lowering.has_parse_errors && !lowering.has_raw_key(name, key) {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
         lowering.diagnostics.push(
             Diagnostic::new(builtin::MISSING_KEY, name.span, title)
@@ -311,16 +312,16 @@ fn report_misplaced_keys(
     }
 }
 
-fn watch(
+fn lower_monitor(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
     spec: &RedisSpec,
     topology: Spanned<TopologyKind>,
-) -> Option<Watch> {
-    let table = required(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
-    let set = table.set.clone()?;
+) -> Option<Monitor> {
+    let table = require_key(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
+    let set = table.sentinel_set.clone()?;
     let master_name = table.master_name.as_ref().unwrap_or(name).value.clone();
-    Some(Watch { set, quorum: table.quorum?, master_name, settings: Settings::default() })
+    Some(Monitor { sentinel_set: set, quorum: table.quorum?, master_name, settings: Settings::default() })
 }
 
 /// What the nodes of one deployment share while they are lowered.
@@ -333,7 +334,7 @@ struct NodeContext<'a> {
     version_span: Span,
     explicit: &'a MergedConfig,
     /// The origin of the first ACL user. If there is one, there is an ACL file.
-    users: Option<Span>,
+    first_user_span: Option<Span>,
 }
 
 /// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
@@ -343,7 +344,8 @@ fn node(
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> Node {
-    let NodeContext { spec, topology, tls, name, target, version_span, explicit, users } = *node_context;
+    let NodeContext { spec, topology, tls, name, target, version_span, explicit, first_user_span: users } =
+        *node_context;
     let context = ConfigContext {
         owner: name.into(),
         target,
@@ -367,7 +369,7 @@ fn node(
         let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
-    invalid.extend(node_explicit.invalid.iter().cloned());
+    invalid.extend(node_explicit.invalid_settings.iter().cloned());
     let host = &lowering.hosts[bare.host.0];
     let explicit_dir = node_spec.and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
     let data_dir =
@@ -376,8 +378,8 @@ fn node(
         );
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    let mut derived_settings = derived::listening(&inputs);
-    derived_settings.extend(derived::announced(&inputs, topology.value, users));
+    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+    derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
     derived_settings.retain(|_| !lowering.is_imported);
     let mut merged = node_explicit.clone();
     derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
@@ -408,7 +410,7 @@ mod tests {
             &spec("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n"),
             &[],
         );
-        let invalid = &compiled.model.unwrap().deployments[0].invalid;
+        let invalid = &compiled.model.unwrap().deployments[0].invalid_settings;
         assert_eq!(invalid.iter().collect::<Vec<_>>(), ["hz", "save"]);
     }
 

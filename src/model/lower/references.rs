@@ -7,7 +7,7 @@ use strum::IntoEnumIterator as _;
 
 use super::Lowering;
 use crate::diagnostic::{Diagnostic, Diagnostics, Rule, Span, Spanned, builtin, closest_match, quoted_list};
-use crate::spec::{Spec, literal_secret, literal_secrets};
+use crate::spec::{Spec, literal_secret_error, literal_secrets};
 
 /// Longer lists of alternatives would make the message hard to read.
 pub(super) const MAX_LISTED_NAMES: usize = 12;
@@ -48,8 +48,8 @@ impl ReferenceKind {
         }
     }
 
-    fn declared(self, spec: &Spec) -> BTreeMap<&str, Span> {
-        fn names<T>(records: &crate::spec::Named<T>) -> BTreeMap<&str, Span> {
+    fn declared_names(self, spec: &Spec) -> BTreeMap<&str, Span> {
+        fn names<T>(records: &crate::spec::NameMap<T>) -> BTreeMap<&str, Span> {
             records.entries().map(|entry| (entry.name.value.as_str(), entry.name.span)).collect()
         }
         match self {
@@ -75,7 +75,7 @@ impl References {
     /// another one unused. It is reported once, at its first use.
     pub(super) fn report(&self, spec: &Spec, all_references_seen: bool, diagnostics: &mut Diagnostics) {
         for kind in ReferenceKind::iter() {
-            let declared = kind.declared(spec);
+            let declared = kind.declared_names(spec);
             let mut unused: BTreeMap<&str, Span> = declared
                 .iter()
                 .filter(|(name, _)| !self.spans.contains_key(&(kind, (**name).to_owned())))
@@ -83,7 +83,7 @@ impl References {
                 .collect();
             for ((_, name), spans) in self.spans.iter().filter(|((other, _), _)| *other == kind) {
                 if !declared.contains_key(name.as_str()) {
-                    diagnostics.extend(undefined(kind, name, spans, &declared, &mut unused));
+                    diagnostics.extend(undefined_name_diagnostic(kind, name, spans, &declared, &mut unused));
                 }
             }
             if kind == ReferenceKind::Profile {
@@ -100,13 +100,13 @@ impl References {
 
 impl Lowering<'_> {
     /// Whether a deployment is declared. Reports it if not.
-    pub(super) fn has_deployment(&mut self, name: &Spanned<String>) -> bool {
+    pub(super) fn check_deployment_declared(&mut self, name: &Spanned<String>) -> bool {
         let spec = self.spec;
         let mut known: Vec<&str> =
             spec.redis.names().chain(spec.valkey.names()).chain(spec.memcached.names()).collect();
         known.sort_unstable();
         let is_known = known.contains(&name.as_str());
-        if !is_known && !self.lossy {
+        if !is_known && !self.has_parse_errors {
             let title = format!("`{}` is not a declared deployment", name.escape_debug());
             let help = match closest_match(name, known.iter().copied()) {
                 _ if spec.sentinels.declares(name) => {
@@ -129,10 +129,10 @@ fn literal_secrets_in_profile(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
     let config = spec.profiles.get(profile).and_then(|profile| profile.config.as_ref());
     let entries = config.map_or(&[][..], |config| &config.value.entries);
     let secrets = entries.iter().flat_map(|entry| literal_secrets(&entry.name.value, &entry.value));
-    secrets.map(|span| literal_secret(Spanned::new("a password", span))).collect()
+    secrets.map(|span| literal_secret_error(Spanned::new("a password", span))).collect()
 }
 
-fn undefined(
+fn undefined_name_diagnostic(
     kind: ReferenceKind,
     name: &str,
     spans: &BTreeSet<Span>,

@@ -6,14 +6,14 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 use crate::servers::catalog::memcached::{self, MemcachedOption};
 use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelFacts};
 use crate::servers::catalog::{self, Directive, DirectiveFacts, Revision, Target, Version, Versioned};
-use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive};
+use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive_outcome};
 
 /// A catalog entry, with its facts in the newest target version.
 #[derive(Debug, Clone)]
 pub(super) enum ResolvedName {
     Directive(&'static Directive, &'static DirectiveFacts),
     Sentinel(&'static SentinelDirective, &'static SentinelFacts),
-    Option(&'static MemcachedOption),
+    MemcachedOption(&'static MemcachedOption),
     /// A setting that is not in the catalog, but may belong to a module or a newer version.
     Unchecked(String),
 }
@@ -23,7 +23,7 @@ impl ResolvedName {
         match self {
             ResolvedName::Directive(_, facts) => facts.name,
             ResolvedName::Sentinel(_, facts) => facts.name,
-            ResolvedName::Option(option) => option.name,
+            ResolvedName::MemcachedOption(option) => option.name,
             ResolvedName::Unchecked(name) => name,
         }
     }
@@ -39,7 +39,7 @@ impl ResolvedName {
         match self {
             ResolvedName::Directive(directive, _) => directive.secret,
             ResolvedName::Sentinel(directive, _) => directive.secret,
-            ResolvedName::Option(_) | ResolvedName::Unchecked(_) => false,
+            ResolvedName::MemcachedOption(_) | ResolvedName::Unchecked(_) => false,
         }
     }
 }
@@ -81,9 +81,11 @@ pub(super) fn check_available<D, F>(
     context: ConfigContext<'_>,
 ) -> Result<&'static Revision<F>, Box<Diagnostic>> {
     let target = context.target;
-    let oldest_if_always_available = definition.at(last_known(target)).and(definition.at(target.versions.first));
-    let (Some(first), Some(last)) = (oldest_if_always_available, definition.within(target.versions).last()) else {
-        return Err(Box::new(not_in_version(definition, name, context)));
+    let oldest_if_always_available =
+        definition.at(last_known_version(target)).and(definition.at(target.versions.first));
+    let (Some(first), Some(last)) = (oldest_if_always_available, definition.within(target.versions).last())
+    else {
+        return Err(Box::new(unavailable_in_version(definition, name, context)));
     };
     match [first, last].into_iter().find(|facts| !facts.has_name(name)) {
         None => Ok(last),
@@ -111,14 +113,14 @@ pub(super) fn check_old_name<F>(facts: &Revision<F>, name: &Spanned<String>) -> 
 }
 
 /// The newest version of the target with known facts.
-pub(in crate::model) fn last_known(target: &Target) -> Version {
+pub(in crate::model) fn last_known_version(target: &Target) -> Version {
     let minor = catalog::minor(target, target.versions.first);
     minor.map_or(target.versions.last, |minor| {
         minor.last_known.min(target.versions.last).max(target.versions.first)
     })
 }
 
-fn not_in_version<D, F>(
+fn unavailable_in_version<D, F>(
     definition: &'static Versioned<D, F>,
     name: &Spanned<String>,
     context: ConfigContext<'_>,
@@ -168,7 +170,7 @@ pub(super) fn short_version(version: Version) -> String {
 pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
     let target = context.target;
     let server = format!("a {} {} server", target.engine.title(), target.versions);
-    match (context.scope, unknown_directive("name", 1, target)) {
+    match (context.scope, unknown_directive_outcome("name", 1, target)) {
         (ConfigScope::Sentinel(..), _) => {
             "a sentinel refuses to start with it (\"Unrecognized sentinel configuration statement\")"
                 .to_owned()
@@ -179,7 +181,7 @@ pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
         }
         (
             ConfigScope::Server,
-            UnknownDirectiveOutcome::FatalLater | UnknownDirectiveOutcome::MaybeModuleSetting,
+            UnknownDirectiveOutcome::FatalAfterParsing | UnknownDirectiveOutcome::MaybeModuleSetting,
         ) => {
             format!("{server} expects a module to know it, and exits if none does")
         }
@@ -197,7 +199,7 @@ pub(super) fn report_unknown(
     let hint = (!similar.is_empty()).then(|| {
         format!("did you mean {}?", crate::diagnostic::quoted_list(similar).replace(" and ", " or "))
     });
-    if context.target.is_unknown() {
+    if context.target.is_newer_than_catalog() {
         let diagnostic = unverified_name("directive", name, context.target).owned_by(context.owner);
         diagnostics.push(match similar.first() {
             Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),

@@ -8,9 +8,9 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::servers::catalog::sentinel::{
     self, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
 };
-use crate::servers::catalog::{self, SettingOwner, ValueUnit, closest};
+use crate::servers::catalog::{self, SettingOwner, ValueUnit, closest_names};
 use crate::servers::value::{
-    HostNames, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
+    HostnamePolicy, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
 };
 
 /// Whether a `config` key of a sentinel set is a `sentinel …` directive rather than a redis.conf directive. An unknown
@@ -24,8 +24,8 @@ pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> b
     let globals =
         sentinel::directives(target).iter().filter(|directive| directive.scope == SentinelScope::Global);
     sentinel::directive(target, name).is_some()
-        || !closest(name, globals.map(|directive| directive.name)).is_empty()
-        || (target.is_unknown() && catalog::suggest(target, target.versions, name).is_empty())
+        || !closest_names(name, globals.map(|directive| directive.name)).is_empty()
+        || (target.is_newer_than_catalog() && catalog::suggest(target, target.versions, name).is_empty())
 }
 
 /// Looks up a `sentinel …` directive. On failure, reports why and returns the name to mark as invalid.
@@ -43,7 +43,7 @@ pub(super) fn resolve(
             diagnostics.push(wrong_scope(SentinelScope::Global, name, set).owned_by(context.owner));
             return Err(name.value.clone());
         }
-        return report_unknown(name, &similar(name, scope, context), context, diagnostics);
+        return report_unknown(name, &similar_names(name, scope, context), context, diagnostics);
     };
     let (invalid, diagnostic) = if directive.scope != scope {
         (directive.name, wrong_scope(directive.scope, name, set))
@@ -64,13 +64,13 @@ pub(super) fn resolve(
 }
 
 /// Suggestions for a misspelled name.
-fn similar(name: &str, scope: SentinelScope, context: ConfigContext<'_>) -> Vec<&'static str> {
+fn similar_names(name: &str, scope: SentinelScope, context: ConfigContext<'_>) -> Vec<&'static str> {
     let candidates = sentinel::directives(context.target)
         .iter()
         .filter(|directive| directive.scope == scope && directive.owner != SettingOwner::Server)
         .filter_map(|directive| directive.within(context.target.versions).last())
         .map(|facts| facts.name);
-    closest(name, candidates)
+    closest_names(name, candidates)
 }
 
 /// Reports a setting in the wrong table. `scope` is where it belongs.
@@ -108,7 +108,7 @@ fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Opti
 }
 
 /// The arguments of each line as Sentinel parses them. Returns `None` after reporting an invalid value.
-pub(super) fn lines(
+pub(super) fn parse_lines(
     raw: &RawSetting<'_>,
     directive: &'static SentinelDirective,
     facts: &'static SentinelFacts,
@@ -123,7 +123,7 @@ pub(super) fn lines(
     let mut parsed_lines: Vec<Vec<String>> = Vec::new();
     for (index, args) in lines.iter().enumerate() {
         let span = raw.line_span(index, lines.len());
-        let validation = validate_sentinel(directive, args, HostNames::Resolved, raw.context.target);
+        let validation = validate_sentinel(directive, args, HostnamePolicy::Resolved, raw.context.target);
         if raw.report_rejection(&validation, span, None, diagnostics) {
             return None;
         }

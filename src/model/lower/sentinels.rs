@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
-use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
 use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
@@ -21,15 +21,18 @@ use crate::spec::{ConfigTable, SentinelsSpec};
 const DEFAULT_PORT: u16 = 26379;
 
 /// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
-pub(super) fn sets(lowering: &mut Lowering<'_>, deployments: &mut [Deployment]) -> Vec<SentinelSet> {
+pub(super) fn lower_sentinel_sets(
+    lowering: &mut Lowering<'_>,
+    deployments: &mut [Deployment],
+) -> Vec<SentinelSet> {
     let spec = lowering.spec;
     let mut sets: Vec<SentinelSet> = spec
         .sentinels
         .iter()
         .filter_map(|(name, record)| {
-            let set = set(lowering, name, &record.value, deployments)?;
-            watched_by(deployments, &name.value).for_each(|monitored| {
-                watch_settings(lowering, &set, monitored);
+            let set = lower_sentinel_set(lowering, name, &record.value, deployments)?;
+            monitored_by(deployments, &name.value).for_each(|monitored| {
+                lower_monitor_settings(lowering, &set, monitored);
             });
             Some(set)
         })
@@ -38,15 +41,18 @@ pub(super) fn sets(lowering: &mut Lowering<'_>, deployments: &mut [Deployment]) 
     sets
 }
 
-fn watched_by<'d>(deployments: &'d mut [Deployment], set: &str) -> impl Iterator<Item = &'d mut Deployment> {
-    deployments.iter_mut().filter(move |deployment| is_watched_by(deployment, set))
+fn monitored_by<'d>(
+    deployments: &'d mut [Deployment],
+    set: &str,
+) -> impl Iterator<Item = &'d mut Deployment> {
+    deployments.iter_mut().filter(move |deployment| is_monitored_by(deployment, set))
 }
 
-fn is_watched_by(deployment: &Deployment, set: &str) -> bool {
-    matches!(&deployment.topology, Topology::Sentinel { watch, .. } if watch.set.value == set)
+fn is_monitored_by(deployment: &Deployment, set: &str) -> bool {
+    matches!(&deployment.topology, Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set)
 }
 
-fn set(
+fn lower_sentinel_set(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
     spec: &SentinelsSpec,
@@ -86,7 +92,7 @@ fn set(
     let mut explicit = MergedConfig::default();
     let mut global = MergedConfig::default();
     if let Some(config) = &spec.config {
-        let (sentinel_config, server_config) = split(&config.value, context);
+        let (sentinel_config, server_config) = split_config(&config.value, context);
         let level = ConfigLevel::Deployment;
         merge_config(&mut explicit, None, level, &server_config, context, lowering.diagnostics);
         merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.diagnostics);
@@ -96,23 +102,23 @@ fn set(
     }
 
     let observer = spec.observer.as_ref().and_then(observer);
-    let users = users(lowering, observer.as_ref(), spec, &explicit, context);
+    let users = lower_users(lowering, observer.as_ref(), spec, &explicit, context);
     let mut shared = explicit.clone();
-    derived::add(lowering, &mut shared, &[&explicit], derived_shared(spec, tls.as_ref()), context);
+    derived::add(lowering, &mut shared, &[&explicit], derived_tls_settings(spec, tls.as_ref()), context);
     let node_context = SentinelSetContext {
         spec,
         name,
         context,
         tls: tls.as_ref(),
-        explicit: &explicit,
-        global: &global,
-        users: derived::first_user_span(&users),
+        explicit_config: &explicit,
+        global_directives: &global,
+        first_user_span: derived::first_user_span(&users),
     };
-    let mut invalid = explicit.invalid.clone();
+    let mut invalid = explicit.invalid_settings.clone();
     let mut nodes = Vec::new();
     let mut global_overrides = BTreeMap::new();
     for bare in &bare_nodes {
-        let (node, overrides) = sentinel(lowering, &node_context, bare, &mut invalid);
+        let (node, overrides) = lower_sentinel(lowering, &node_context, bare, &mut invalid);
         if !overrides.is_empty() {
             global_overrides.insert(node.id.clone(), overrides);
         }
@@ -120,17 +126,17 @@ fn set(
     }
     if all_hosts_resolved {
         let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
-        report_undefined(lowering, name, &spec.nodes, &names);
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
-    invalid.extend(global.invalid);
+    invalid.extend(global.invalid_settings);
     invalid.extend(lowering.auth_unreadable(name, spec).then(|| "auth".to_owned()));
     let dir = SentinelSet::dir_name(name);
     Some(SentinelSet {
         name: name.clone(),
         service: service(engine, &dir, spec.service.as_ref(), spec.install_dir.as_ref()),
         version_span: version.span,
-        shared: Arc::new(shared.settings),
-        global: global.settings,
+        shared_settings: Arc::new(shared.settings),
+        global_directives: global.settings,
         global_overrides,
         nodes,
         auth: spec.auth.as_ref().and_then(login),
@@ -138,14 +144,14 @@ fn set(
         users,
         tls,
         spec: Arc::new(spec.clone()),
-        invalid,
+        invalid_settings: invalid,
         target,
     })
 }
 
 /// Valkey if the sentinel set monitors only Valkey deployments, otherwise Redis.
 fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
-    let mut monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, set)).peekable();
+    let mut monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, set)).peekable();
     let only_valkey =
         monitored.peek().is_some() && monitored.all(|deployment| deployment.target.engine == Engine::Valkey);
     if only_valkey { Engine::Valkey } else { Engine::Redis }
@@ -153,13 +159,13 @@ fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
 
 /// Whether the monitored servers use TLS for replication. Their sentinels must then use it too.
 fn requires_tls(deployments: &[Deployment], set: &str) -> bool {
-    let mut monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, set));
+    let mut monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, set));
     monitored.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port))
 }
 
-fn derived_shared(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::DerivedSetting> {
+fn derived_tls_settings(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::DerivedSetting> {
     let (Some(tls), Some(certificates)) = (tls, &spec.tls) else { return Vec::new() };
-    let mut derived_settings = derived::certificates(certificates);
+    let mut derived_settings = derived::certificate_settings(certificates);
     if tls.replication {
         derived_settings.push(derived::tls_replication(tls));
     }
@@ -167,7 +173,7 @@ fn derived_shared(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::Deriv
 }
 
 /// Splits a table into `sentinel …` directives and redis.conf directives.
-fn split(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, ConfigTable) {
+fn split_config(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, ConfigTable) {
     let is_sentinel_directive =
         |name: &Spanned<String>| sentinel_setting::is_sentinel_directive(name, context);
     let (entries, server_config) =
@@ -184,8 +190,9 @@ fn enable_hostnames(
     deployments: &[Deployment],
     context: ConfigContext<'_>,
 ) {
-    let monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, context.owner.name()));
-    let mut hosts = monitored.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
+    let monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, context.owner.name()));
+    let mut hosts =
+        monitored.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
     let Some(host) = hosts.find(|host| host.ip().is_none()) else { return };
     let address = host.address.clone();
     let target = context.target;
@@ -204,7 +211,8 @@ fn enable_hostnames(
     for name in ["resolve-hostnames", "announce-hostnames"] {
         let known = directive(target, name).is_some_and(|entry| entry.at(target.versions.first).is_some());
         if known {
-            let setting = derived::text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
+            let setting =
+                derived::setting_from_text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
             let explicit = global.clone();
             derived::add_setting(global, &[&explicit], setting.into(), false, context, lowering.diagnostics);
         }
@@ -217,15 +225,15 @@ struct SentinelSetContext<'a> {
     name: &'a Spanned<String>,
     context: ConfigContext<'a>,
     tls: Option<&'a Tls>,
-    explicit: &'a MergedConfig,
-    global: &'a MergedConfig,
+    explicit_config: &'a MergedConfig,
+    global_directives: &'a MergedConfig,
     /// The origin of the first ACL user.
-    users: Option<Span>,
+    first_user_span: Option<Span>,
 }
 
 /// The ACL users of a sentinel set with an observer. `requirepass` moves into the same ACL file. Explicit `user` lines
 /// are rejected, because Sentinel does not start with both.
-fn users(
+fn lower_users(
     lowering: &mut Lowering<'_>,
     observer: Option<&Login>,
     spec: &SentinelsSpec,
@@ -267,18 +275,26 @@ fn users(
 
 /// Lowers one sentinel, and returns it with its overrides of global `sentinel` directives. Adds the names of its
 /// invalid settings to `invalid`.
-fn sentinel(
+fn lower_sentinel(
     lowering: &mut Lowering<'_>,
     node_context: &SentinelSetContext<'_>,
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> (Sentinel, Settings) {
-    let SentinelSetContext { spec, name, context, tls, explicit, global, users } = *node_context;
+    let SentinelSetContext {
+        spec,
+        name,
+        context,
+        tls,
+        explicit_config: explicit,
+        global_directives: global,
+        first_user_span: users,
+    } = *node_context;
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut overrides = MergedConfig::default();
     let mut global_overrides = MergedConfig::default();
     if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
-        let (sentinel_config, server_config) = split(&config.value, context);
+        let (sentinel_config, server_config) = split_config(&config.value, context);
         merge_config(
             &mut overrides,
             Some(&explicit.settings),
@@ -297,8 +313,8 @@ fn sentinel(
             lowering.diagnostics,
         );
     }
-    invalid.extend(overrides.invalid.iter().cloned());
-    invalid.append(&mut global_overrides.invalid);
+    invalid.extend(overrides.invalid_settings.iter().cloned());
+    invalid.append(&mut global_overrides.invalid_settings);
     let host = &lowering.hosts[bare.host.0];
     if !lowering.is_imported {
         derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
@@ -307,7 +323,7 @@ fn sentinel(
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
     let node_explicit = overrides.clone();
-    let mut derived_settings = derived::listening(&inputs);
+    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
     derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
     derived_settings.retain(|_| !lowering.is_imported);
     derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
@@ -329,7 +345,12 @@ fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, 
     let is_set_explicitly = overrides.get(NAME).is_some() || global.get(NAME).is_some();
     if host.ip().is_some() && !is_set_explicitly && !invalid.contains(NAME) {
         let address = &host.address;
-        overrides.set(derived::text(NAME, address.value.clone(), Derivation::HostAddress, address.span));
+        overrides.set(derived::setting_from_text(
+            NAME,
+            address.value.clone(),
+            Derivation::HostAddress,
+            address.span,
+        ));
     }
 }
 
@@ -350,7 +371,7 @@ fn data_dir(
 
 /// Lowers the settings in a deployment's `sentinel` table. They are validated against the version of the sentinels, not
 /// that of the deployment.
-fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &mut Deployment) {
+fn lower_monitor_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &mut Deployment) {
     let spec = Arc::clone(&deployment.spec);
     let Some(table) = &spec.sentinel else { return };
     let context = ConfigContext {
@@ -363,7 +384,7 @@ fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &m
     let mut merged = MergedConfig::default();
     merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);
     for name in ["auth-user", "auth-pass"] {
-        let forced = merged.forced.iter().any(|other| other == name);
+        let forced = merged.forced_settings.iter().any(|other| other == name);
         if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set.spec.auth, forced) {
             let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);
             lowering.diagnostics.push(
@@ -374,9 +395,9 @@ fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &m
             );
         }
     }
-    deployment.invalid.extend(merged.invalid);
-    if let Topology::Sentinel { watch, .. } = &mut deployment.topology {
-        watch.settings = merged.settings;
+    deployment.invalid_settings.extend(merged.invalid_settings);
+    if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
+        monitor.settings = merged.settings;
     }
 }
 

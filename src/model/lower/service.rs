@@ -51,7 +51,10 @@ mod tests {
     #[test]
     fn the_group_defaults_to_that_of_the_user() {
         let default_service = service("");
-        assert_eq!((default_service.user.as_str(), default_service.group.as_deref()), ("redis", Some("redis")));
+        assert_eq!(
+            (default_service.user.as_str(), default_service.group.as_deref()),
+            ("redis", Some("redis"))
+        );
         assert_eq!(default_service.install_dir, "/etc/cachewright/s");
         let custom = service("service = { user = \"cache\" }\ninstall-dir = \"/opt/c/\"");
         assert_eq!((custom.user.as_str(), custom.group), ("cache", None));

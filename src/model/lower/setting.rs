@@ -7,14 +7,14 @@ use super::{memcached_option, sentinel_setting, user_line};
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin};
 use crate::model::settings::SettingValue;
 use crate::servers::catalog::{
-    Directive, DirectiveFacts, Repeat, SpecialSyntax, ValueKind, ValueUnit, Version,
+    Directive, DirectiveFacts, RepeatBehavior, SpecialSyntax, ValueKind, ValueUnit, Version,
 };
 use crate::servers::value::{
-    CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, convert_to_unit,
-    fold_lines, to_conf_lines, used_by_file_rules,
+    CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, combine_lines,
+    convert_to_unit, to_conf_lines, used_by_file_rules,
 };
 use crate::spec::raw::{RawNode, RawValue};
-use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret};
+use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret_error};
 
 /// The value of an entry, and whether it overrides a derived value: `{ override = … }`.
 fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
@@ -31,15 +31,15 @@ fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
 pub(super) struct ParsedEntry {
     pub(super) value: SettingValue,
     /// Whether it was written as `{ override = … }`.
-    pub(super) forced: bool,
+    pub(super) is_override: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
     pub(super) is_suspect: bool,
     /// The span of a value that memcached misinterprets. Follow-up diagnostics refer to it as their cause.
-    pub(super) misread: Option<Span>,
+    pub(super) misread_span: Option<Span>,
 }
 
 /// Parses the value of an entry. Returns `None` after reporting an invalid value.
-pub(super) fn value(
+pub(super) fn parse_entry(
     entry: &ConfigEntry,
     resolved: &ResolvedName,
     context: ConfigContext<'_>,
@@ -47,15 +47,16 @@ pub(super) fn value(
 ) -> Option<ParsedEntry> {
     let (node, forced) = unwrap_override(entry);
     let raw = RawSetting { name: &entry.name, node, context };
-    let parsed = |value| ParsedEntry { value, forced, is_suspect: false, misread: None };
+    let parsed = |value| ParsedEntry { value, is_override: forced, is_suspect: false, misread_span: None };
     if SecretRef::is_reference(node, resolved.is_secret()) {
-        return raw.secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
+        return raw.parse_secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
     }
-    let written = raw.as_written(node, diagnostics)?;
+    let written = raw.typed_value(node, diagnostics)?;
     if resolved.is_secret() && !matches!(&node.value, RawValue::Text(text) if text.is_empty()) {
         let description = format!("the value of `{}`", entry.name.value);
-        diagnostics
-            .push(literal_secret(Spanned::new(description.as_str(), node.span)).owned_by(context.owner));
+        diagnostics.push(
+            literal_secret_error(Spanned::new(description.as_str(), node.span)).owned_by(context.owner),
+        );
         return None;
     }
     let (value, is_suspect, misread) = match resolved {
@@ -68,17 +69,17 @@ pub(super) fn value(
             (value, is_suspect, None)
         }
         ResolvedName::Sentinel(directive, facts) => {
-            let lines = sentinel_setting::lines(&raw, directive, facts, &written, diagnostics)?;
+            let lines = sentinel_setting::parse_lines(&raw, directive, facts, &written, diagnostics)?;
             (SettingValue::Lines(lines), false, None)
         }
-        ResolvedName::Option(option) => {
+        ResolvedName::MemcachedOption(option) => {
             let (lines, misread) = memcached_option::lines(&raw, option, &written, diagnostics)?;
             (SettingValue::Lines(lines), false, misread)
         }
     };
     // Suppress follow-up diagnostics for a value that was probably not intended.
     let is_suspect = raw.report_placeholder(diagnostics) || is_suspect;
-    Some(ParsedEntry { is_suspect, misread, ..parsed(value) })
+    Some(ParsedEntry { is_suspect, misread_span: misread, ..parsed(value) })
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
@@ -113,7 +114,7 @@ pub(super) struct RawSetting<'a> {
 
 impl<'a> RawSetting<'a> {
     /// The value with its TOML type. Values that no server accepts are reported.
-    fn as_written(&self, node: &'a RawNode, diagnostics: &mut Diagnostics) -> Option<SpecValue<'a>> {
+    fn typed_value(&self, node: &'a RawNode, diagnostics: &mut Diagnostics) -> Option<SpecValue<'a>> {
         Some(match &node.value {
             RawValue::Bool(flag) => SpecValue::Bool(*flag),
             RawValue::Integer(number) => SpecValue::Integer(*number),
@@ -121,7 +122,7 @@ impl<'a> RawSetting<'a> {
             RawValue::Text(text) => SpecValue::Text(text),
             RawValue::List(items) => {
                 let items: Option<Vec<_>> =
-                    items.iter().map(|item| self.as_written(item, diagnostics)).collect();
+                    items.iter().map(|item| self.typed_value(item, diagnostics)).collect();
                 SpecValue::List(items?)
             }
             other @ (RawValue::Null | RawValue::Datetime(_) | RawValue::Table(_)) => {
@@ -136,9 +137,9 @@ impl<'a> RawSetting<'a> {
         })
     }
 
-    fn secret(&self, resolved: &ResolvedName, diagnostics: &mut Diagnostics) -> Option<SecretRef> {
+    fn parse_secret(&self, resolved: &ResolvedName, diagnostics: &mut Diagnostics) -> Option<SecretRef> {
         if resolved.is_secret() {
-            let mut decoder = Decoder { diagnostics, is_partial: false };
+            let mut decoder = Decoder { diagnostics, has_missing_layer: false };
             return SecretRef::decode(self.node, &mut decoder);
         }
         let title = format!("`{}` is not a secret", self.name.value);
@@ -186,7 +187,7 @@ impl<'a> RawSetting<'a> {
 
     /// Reports a placeholder, and returns whether there is one.
     pub(super) fn report_placeholder(&self, diagnostics: &mut Diagnostics) -> bool {
-        let Some(text) = placeholder(&self.node.value) else { return false };
+        let Some(text) = find_placeholder(&self.node.value) else { return false };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
         let help = if self.context.sources.syntax(Some(self.node.span)) == Syntax::Spec {
             "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
@@ -220,10 +221,10 @@ impl<'a> RawSetting<'a> {
             title = format!("{title}: {reason}");
         }
         let mut diagnostic = match reason {
-            ValueError::NeedsBuild(feature) => {
+            ValueError::NeedsMemcachedFeature(feature) => {
                 let title = format!("`{}` needs a build with {feature}", self.name.value);
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
-                    .help(format!("set `build = {{ {} = true }}` if the build has it", feature.key()))
+                    .help(format!("set `build = {{ {} = true }}` if the build has it", feature.build_key()))
             }
             ValueError::NeedsFeature { feature, .. } => {
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, span, title)
@@ -231,7 +232,7 @@ impl<'a> RawSetting<'a> {
             }
             _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
         };
-        if let Some(text) = placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
+        if let Some(text) = find_placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
             diagnostic = diagnostic.help(format!("fill in the placeholder `{text}`"));
         }
         let suggest = |diagnostic: Diagnostic, similar: &str| {
@@ -283,7 +284,7 @@ impl<'a> RawSetting<'a> {
         diagnostics: &mut Diagnostics,
     ) -> Option<Span> {
         // Placeholders have their own diagnostic.
-        let misread = validation.misread().filter(|_| placeholder(&self.node.value).is_none())?;
+        let misread = validation.misread().filter(|_| find_placeholder(&self.node.value).is_none())?;
         let product = self.context.product();
         let title = format!(
             "{product} does not read `{} = {}` as written: {misread}",
@@ -326,11 +327,11 @@ impl DirectiveParser<'_> {
         let RawSetting { name, node, context } = self.raw;
         let version = context.target.versions.last;
         let lines = self.raw.check_shape(to_conf_lines(self.directive, written, version), diagnostics)?;
-        let folded = fold_lines(self.directive, &lines, context.target);
+        let folded = combine_lines(self.directive, &lines, context.target);
         let is_unknown_enum_value = |validation: &Validation| {
             matches!(validation.rejection(), Some((_, ValueError::NotInEnum { .. })))
         };
-        if context.target.is_unknown() && folded.validations.iter().any(is_unknown_enum_value) {
+        if context.target.is_newer_than_catalog() && folded.validations.iter().any(is_unknown_enum_value) {
             let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
             diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
             let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
@@ -346,7 +347,7 @@ impl DirectiveParser<'_> {
                 rejected = self.raw.report_rejection(validation, span, self.accepted_since(), diagnostics);
             } else if validation.misread().is_some_and(|misread| misread != Misread::Ignored) {
                 // A directive that the server ignores was already reported when its name was resolved.
-                let printed = validation.value().map(|value| value.printed(self.directive, version));
+                let printed = validation.value().map(|value| value.to_config_get(self.directive, version));
                 let note = printed
                     .map(|text| format!("CONFIG GET would print `{}`", String::from_utf8_lossy(&text)));
                 self.raw.report_misread(validation, span, None, note, diagnostics);
@@ -373,7 +374,7 @@ impl DirectiveParser<'_> {
         let value = match (folded.values.len(), self.facts.repeat) {
             (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
             (0, _) => return None,
-            (_, Repeat::Accumulate) => SettingValue::Values(folded.values),
+            (_, RepeatBehavior::Accumulate) => SettingValue::Values(folded.values),
             _ => SettingValue::Value(folded.values.into_iter().next_back()?),
         };
         Some((value, misread))
@@ -415,10 +416,10 @@ impl DirectiveParser<'_> {
 }
 
 /// The first `${X}`, `%x%` or `{{x}}` in a value.
-fn placeholder(raw: &RawValue) -> Option<String> {
+fn find_placeholder(raw: &RawValue) -> Option<String> {
     match raw {
         RawValue::Text(text) => placeholder_in(text).map(str::to_owned),
-        RawValue::List(items) => items.iter().find_map(|item| placeholder(&item.value)),
+        RawValue::List(items) => items.iter().find_map(|item| find_placeholder(&item.value)),
         _ => None,
     }
 }

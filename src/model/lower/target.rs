@@ -19,16 +19,16 @@ pub(super) fn target(
     let catalog = facts.catalog_for(engine, version.value);
     let target = Target { catalog, ..Target::new(engine, version.value, lower_build(build)) };
     let minors = supported_minors(catalog);
-    if target.is_unknown() {
-        diagnostics.push(unverified(engine, version, minors));
+    if target.is_newer_than_catalog() {
+        diagnostics.push(unverified_version(engine, version, minors));
     } else if !minors.iter().any(|minor| minor.range.contains(version.first)) {
-        diagnostics.push(unsupported(engine, version, minors));
+        diagnostics.push(unsupported_version(engine, version, minors));
         return None;
     }
     Some(target)
 }
 
-fn unverified(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
+fn unverified_version(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
     let newest = minors.last().map(|minor| minor.range.to_string()).unwrap_or_default();
     let (product, file) = (engine.title(), format!("{engine}-{}.toml", version.value));
     let title = format!("{product} {} is newer than all versions that this cachewright knows", version.value);
@@ -60,7 +60,11 @@ pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
     }
 }
 
-fn unsupported(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
+fn unsupported_version(
+    engine: Engine,
+    version: Spanned<VersionRange>,
+    minors: &[MinorVersion],
+) -> Diagnostic {
     let known: Vec<String> = minors.iter().map(|minor| minor.range.to_string()).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let title = format!("{} {} is not supported", engine.title(), version.value);

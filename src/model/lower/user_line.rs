@@ -7,7 +7,7 @@ use crate::model::users::validate_rules;
 use crate::servers::catalog::acl;
 use crate::servers::text::Word;
 use crate::servers::text::acl::{AclRule, read_words};
-use crate::spec::literal_secret;
+use crate::spec::literal_secret_error;
 
 /// Validates the arguments of a `user` line, and returns the first error.
 pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>) -> Option<Diagnostic> {
@@ -18,11 +18,12 @@ pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>)
     };
     let words: Vec<Word> = rules.iter().map(word).collect();
     let parsed = read_words(&words);
-    let is_literal_password = |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
+    let is_literal_password =
+        |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
     // In `user = ["app on", ">secret"]`, each item is a line, so the password would become a user name.
     if name.starts_with(b">") || parsed.rules.iter().any(|rule| is_literal_password(&rule.rule)) {
         let mut diagnostic =
-            literal_secret(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
+            literal_secret_error(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
         // References to secrets only work for declared users, not in lines.
         diagnostic.help = vec!["declare the user under `users`, with its `passwords`".into()];
         return Some(diagnostic);

@@ -8,21 +8,26 @@ use crate::model::HostId;
 /// The distinct hosts of a cluster's `hosts` list, indexed in list order. Machines and zones are numbered in order of
 /// appearance.
 #[derive(Debug)]
-pub(super) struct Sites {
+pub(super) struct HostTable {
     ids: Vec<HostId>,
     names: Vec<String>,
     /// How often each host is listed.
-    pub(super) entry_counts: Vec<usize>,
+    pub(super) times_listed: Vec<usize>,
     /// The machine of each host.
-    pub(super) machine: Vec<usize>,
+    pub(super) machine_of: Vec<usize>,
     /// The zone of each host. A machine is in one zone.
-    pub(super) zone: Vec<usize>,
+    pub(super) zone_of: Vec<usize>,
 }
 
-impl Sites {
+impl HostTable {
     pub(super) fn new(hosts: &[PlacementHost<'_>]) -> Self {
-        let mut host_table =
-            Sites { ids: vec![], names: vec![], entry_counts: vec![], machine: vec![], zone: vec![] };
+        let mut host_table = HostTable {
+            ids: vec![],
+            names: vec![],
+            times_listed: vec![],
+            machine_of: vec![],
+            zone_of: vec![],
+        };
         let mut machines = BTreeMap::new();
         let mut known = BTreeMap::new();
         for host in hosts {
@@ -30,13 +35,13 @@ impl Sites {
                 let next = machines.len();
                 host_table.ids.push(host.id);
                 host_table.names.push(host.name.to_owned());
-                host_table.entry_counts.push(0);
-                host_table.machine.push(*machines.entry(host.address).or_insert(next));
+                host_table.times_listed.push(0);
+                host_table.machine_of.push(*machines.entry(host.address).or_insert(next));
                 host_table.ids.len() - 1
             });
-            host_table.entry_counts[host_index] += 1;
+            host_table.times_listed[host_index] += 1;
         }
-        host_table.zone = zones(hosts, &host_table.machine, &known);
+        host_table.zone_of = assign_zones(hosts, &host_table.machine_of, &known);
         host_table
     }
 
@@ -49,8 +54,8 @@ impl Sites {
     }
 
     /// The number of entries in the list.
-    pub(super) fn entries(&self) -> usize {
-        self.entry_counts.iter().sum()
+    pub(super) fn total_entries(&self) -> usize {
+        self.times_listed.iter().sum()
     }
 
     pub(super) fn id(&self, host_index: usize) -> HostId {
@@ -62,20 +67,20 @@ impl Sites {
     }
 
     /// The index of the host with this name.
-    pub(super) fn named(&self, name: &str) -> Option<usize> {
+    pub(super) fn index_of(&self, name: &str) -> Option<usize> {
         self.names.iter().position(|known| known == name)
     }
 
-    pub(super) fn machines(&self) -> usize {
-        domain_count(&self.machine)
+    pub(super) fn machine_count(&self) -> usize {
+        domain_count(&self.machine_of)
     }
 
-    pub(super) fn zones(&self) -> usize {
-        domain_count(&self.zone)
+    pub(super) fn zone_count(&self) -> usize {
+        domain_count(&self.zone_of)
     }
 
     /// Expands node counts per host into one host index per node: `[2, 1]` becomes `0, 0, 1`.
-    pub(super) fn expand(loads: &[usize]) -> impl Iterator<Item = usize> {
+    pub(super) fn expand_counts(loads: &[usize]) -> impl Iterator<Item = usize> {
         loads.iter().enumerate().flat_map(|(host_index, &load)| std::iter::repeat_n(host_index, load))
     }
 }
@@ -86,7 +91,7 @@ pub(super) fn domain_count(domain: &[usize]) -> usize {
 }
 
 /// The number of nodes in each failure domain.
-pub(super) fn totals(domain: &[usize], loads: &[usize]) -> Vec<usize> {
+pub(super) fn nodes_per_domain(domain: &[usize], loads: &[usize]) -> Vec<usize> {
     let mut totals = vec![0; domain_count(domain)];
     for (host_index, load) in loads.iter().enumerate() {
         totals[domain[host_index]] += load;
@@ -95,7 +100,11 @@ pub(super) fn totals(domain: &[usize], loads: &[usize]) -> Vec<usize> {
 }
 
 /// The zone of each host: the first one declared by a host of its machine, or the machine as its own zone.
-fn zones(hosts: &[PlacementHost<'_>], machine: &[usize], known: &BTreeMap<HostId, usize>) -> Vec<usize> {
+fn assign_zones(
+    hosts: &[PlacementHost<'_>],
+    machine: &[usize],
+    known: &BTreeMap<HostId, usize>,
+) -> Vec<usize> {
     let mut declared: Vec<Option<&str>> = vec![None; domain_count(machine)];
     for host in hosts {
         if let Some(&host_index) = known.get(&host.id) {

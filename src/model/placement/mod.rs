@@ -31,7 +31,7 @@ mod tests;
 mod unpinned;
 
 use crate::diagnostic::Spanned;
-use crate::spec::{Named, PinRole, PinSpec};
+use crate::spec::{NameMap, PinRole, PinSpec};
 
 use super::topology::{HostId, Slots};
 pub(crate) use pins::Pin;
@@ -39,7 +39,7 @@ pub(crate) use problem::PlacementProblem;
 pub(crate) use repin::repin;
 pub(crate) use slots::InvalidSlots;
 
-use hosts::Sites;
+use hosts::HostTable;
 use unpinned::place_unpinned;
 
 /// The highest port of a cluster node: its bus port is 10,000 higher (`CLUSTER_PORT_INCR`, cluster.h).
@@ -68,9 +68,9 @@ pub(crate) struct PlacementRequest<'a> {
     /// Replicas of each shard, 0 to 100.
     pub replicas: u16,
     /// The first port on each machine; further nodes count up from it.
-    pub port: u16,
+    pub base_port: u16,
     /// The pins, by node name.
-    pub pins: &'a Named<PinSpec>,
+    pub pins: &'a NameMap<PinSpec>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,14 +110,14 @@ pub(crate) struct Placement {
 
 /// A node that has been assigned to a host. Only pinned nodes already have a port and a name.
 #[derive(Debug, Clone)]
-struct SitedNode {
+struct AssignedNode {
     host_index: usize,
     pin: Option<Pin>,
 }
 
 /// Places a cluster. Without hosts the result has no nodes.
 pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
-    let host_table = Sites::new(request.hosts);
+    let host_table = HostTable::new(request.hosts);
     let mut problems = Vec::new();
     let pins = pins::valid_pins(request, &host_table, &mut problems);
     if host_table.is_empty() {
@@ -126,7 +126,9 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     let (shards, size) = (usize::from(request.shards), usize::from(request.replicas) + 1);
     let groups = if pins.is_empty() {
         let groups = place_without_pins(&host_table, shards, size);
-        let nodes = |group: Vec<usize>| group.into_iter().map(|host_index| SitedNode { host_index, pin: None }).collect();
+        let nodes = |group: Vec<usize>| {
+            group.into_iter().map(|host_index| AssignedNode { host_index, pin: None }).collect()
+        };
         groups.into_iter().map(nodes).collect()
     } else {
         place_unpinned(&host_table, shards, size, &pins)
@@ -134,7 +136,7 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     let mut layout_problems = Vec::new();
     problem::find_colocated(&host_table, &groups, &mut layout_problems);
     let slots = slots::assign(&groups, &mut layout_problems);
-    let (nodes, members) = name_nodes(request, &host_table, groups, &mut layout_problems);
+    let (nodes, members) = assign_names_and_ports(request, &host_table, groups, &mut layout_problems);
     // After an invalid pin, other problems are just consequences.
     if problems.is_empty() {
         problems = layout_problems;
@@ -149,11 +151,11 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
 }
 
 /// Places a cluster that has no pins. Returns the hosts of each shard, the primary's first.
-fn place_without_pins(host_table: &Sites, shards: usize, size: usize) -> Vec<Vec<usize>> {
+fn place_without_pins(host_table: &HostTable, shards: usize, size: usize) -> Vec<Vec<usize>> {
     let loads = loads::loads(host_table, shards, size);
     let initial = round_robin::round_robin(host_table, &loads, shards);
     let mut groups = primaries::choose(host_table, initial);
-    for domain_of in [&host_table.zone, &host_table.machine] {
+    for domain_of in [&host_table.zone_of, &host_table.machine_of] {
         if primaries::colocated_pairs(domain_of, &groups) > 0
             && let Some(separated) = separate::separate(host_table, domain_of, &loads, shards, size)
         {
@@ -170,7 +172,7 @@ fn place_without_pins(host_table: &Sites, shards: usize, size: usize) -> Vec<Vec
 }
 
 /// Orders shards so that their primaries cycle through the hosts in spec order.
-fn interleave(host_table: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+fn interleave(host_table: &HostTable, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
     let mut seen = vec![0usize; host_table.len()];
     let mut keyed: Vec<_> = groups
         .into_iter()
@@ -185,10 +187,10 @@ fn interleave(host_table: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
 }
 
 /// Assigns ports and names. Ports count up from the base port, first for primaries, then for replicas.
-fn name_nodes(
+fn assign_names_and_ports(
     request: &PlacementRequest<'_>,
-    host_table: &Sites,
-    groups: Vec<Vec<SitedNode>>,
+    host_table: &HostTable,
+    groups: Vec<Vec<AssignedNode>>,
     problems: &mut Vec<PlacementProblem>,
 ) -> (Vec<PlacedNode>, Vec<Vec<usize>>) {
     let mut allocator = pins::PortAllocator::new(request, host_table, groups.iter().flatten());

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::hosts::Sites;
+use super::hosts::HostTable;
 use super::problem::PlacementProblem;
-use super::{MAX_PORT, PlacementRequest, SitedNode};
+use super::{AssignedNode, MAX_PORT, PlacementRequest};
 use crate::diagnostic::{Sources, Span, Spanned};
 use crate::model::Slots;
 use crate::spec::{PinRole, PinSpec};
@@ -28,7 +28,7 @@ pub(crate) struct Pin {
 /// because they are already reported.
 pub(super) fn valid_pins(
     request: &PlacementRequest<'_>,
-    host_table: &Sites,
+    host_table: &HostTable,
     problems: &mut Vec<PlacementProblem>,
 ) -> Vec<Pin> {
     let mut claims = PinClaims::default();
@@ -62,7 +62,7 @@ struct PinClaims {
 
 fn validate_pin(
     request: &PlacementRequest<'_>,
-    host_table: &Sites,
+    host_table: &HostTable,
     name: &Spanned<String>,
     spec: &PinSpec,
     claims: &mut PinClaims,
@@ -72,7 +72,7 @@ fn validate_pin(
     else {
         return Ok(None);
     };
-    let Some(host_index) = host_table.named(&host.value) else {
+    let Some(host_index) = host_table.index_of(&host.value) else {
         return Err(Box::new(PlacementProblem::UnknownHost { pin: name.clone(), host: host.clone() }));
     };
     let shard = match u16::try_from(number.value) {
@@ -88,7 +88,7 @@ fn validate_pin(
             }));
         }
     };
-    let endpoint = (host_table.machine[host_index], port.value.0);
+    let endpoint = (host_table.machine_of[host_index], port.value.0);
     if let Some(other) = claims.ports.get(&endpoint) {
         let port = Spanned::new(port.value.0, port.span);
         return Err(Box::new(PlacementProblem::SamePort { pin: name.clone(), other: other.clone(), port }));
@@ -146,7 +146,7 @@ fn pinned_slots(
                 Spanned::new(pin.name.value.clone(), text.span),
                 Spanned::new(other.name.value.clone(), other_slots.span),
             );
-            return Err(Box::new(PlacementProblem::SharedSlots { pin, other, slots: shared }));
+            return Err(Box::new(PlacementProblem::OverlappingSlots { pin, other, slots: shared }));
         }
     }
     Ok(Some(Spanned::new(slots, text.span)))
@@ -164,49 +164,51 @@ fn subspan(literal: Span, text: &str, range: &std::ops::Range<usize>) -> Span {
 
 /// Assigns names and ports to nodes.
 pub(super) struct PortAllocator<'a> {
-    host_table: &'a Sites,
-    next: Vec<u32>,
-    ports: BTreeSet<(usize, u16)>,
-    names: BTreeSet<String>,
+    host_table: &'a HostTable,
+    next_port: Vec<u32>,
+    pinned_ports: BTreeSet<(usize, u16)>,
+    used_names: BTreeSet<String>,
     exhausted: BTreeSet<usize>,
 }
 
 impl<'a> PortAllocator<'a> {
     pub(super) fn new<'n>(
         request: &PlacementRequest<'_>,
-        host_table: &'a Sites,
-        nodes: impl Iterator<Item = &'n SitedNode>,
+        host_table: &'a HostTable,
+        nodes: impl Iterator<Item = &'n AssignedNode>,
     ) -> Self {
         let mut allocator = PortAllocator {
             host_table,
-            next: vec![u32::from(request.port); host_table.machines()],
-            ports: BTreeSet::new(),
-            names: BTreeSet::new(),
+            next_port: vec![u32::from(request.base_port); host_table.machine_count()],
+            pinned_ports: BTreeSet::new(),
+            used_names: BTreeSet::new(),
             exhausted: BTreeSet::new(),
         };
         for pin in nodes.filter_map(|node| node.pin.as_ref()) {
-            allocator.ports.insert((host_table.machine[pin.host_index], pin.port));
-            allocator.names.insert(pin.name.value.clone());
+            allocator.pinned_ports.insert((host_table.machine_of[pin.host_index], pin.port));
+            allocator.used_names.insert(pin.name.value.clone());
         }
         allocator
     }
 
     /// The name and port of a node: the pin's, or the next free ones on its machine.
-    pub(super) fn allocate(&mut self, node: &SitedNode) -> (String, u16) {
+    pub(super) fn allocate(&mut self, node: &AssignedNode) -> (String, u16) {
         if let Some(pin) = &node.pin {
             return (pin.name.value.clone(), pin.port);
         }
-        let machine = self.host_table.machine[node.host_index];
+        let machine = self.host_table.machine_of[node.host_index];
         loop {
-            let port = u16::try_from(self.next[machine]).unwrap_or(MAX_PORT);
-            if self.next[machine] > u32::from(MAX_PORT) {
+            let port = u16::try_from(self.next_port[machine]).unwrap_or(MAX_PORT);
+            if self.next_port[machine] > u32::from(MAX_PORT) {
                 self.exhausted.insert(node.host_index);
             }
             let name = format!("{}-{port}", self.host_table.name(node.host_index));
-            self.next[machine] += 1;
+            self.next_port[machine] += 1;
             // After the last port, names may repeat; running out of ports is reported.
-            let out_of_ports = self.next[machine] > u32::from(MAX_PORT) + 1;
-            if out_of_ports || (!self.ports.contains(&(machine, port)) && self.names.insert(name.clone())) {
+            let out_of_ports = self.next_port[machine] > u32::from(MAX_PORT) + 1;
+            if out_of_ports
+                || (!self.pinned_ports.contains(&(machine, port)) && self.used_names.insert(name.clone()))
+            {
                 return (name, port);
             }
         }
@@ -214,7 +216,9 @@ impl<'a> PortAllocator<'a> {
 
     /// Hosts on which ports ran out.
     pub(super) fn exhausted(self) -> Vec<PlacementProblem> {
-        let host = |host_index: usize| PlacementProblem::NoPortsLeft { host: self.host_table.name(host_index).to_owned() };
+        let host = |host_index: usize| PlacementProblem::NoPortsLeft {
+            host: self.host_table.name(host_index).to_owned(),
+        };
         self.exhausted.iter().map(|&host_index| host(host_index)).collect()
     }
 }

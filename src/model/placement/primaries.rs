@@ -3,25 +3,29 @@
 
 use std::collections::VecDeque;
 
-use super::hosts::{Sites, domain_count};
+use super::hosts::{HostTable, domain_count};
 
 /// Puts each shard's primary first.
-pub(super) fn choose(host_table: &Sites, mut groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+pub(super) fn choose(host_table: &HostTable, mut groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
     let candidates: Vec<Vec<usize>> = groups.iter().map(|group| candidates(host_table, group)).collect();
     let mut primaries: Vec<usize> = Vec::with_capacity(groups.len());
-    let (mut in_zone, mut on_machine) = (vec![0usize; host_table.zones()], vec![0usize; host_table.machines()]);
+    let (mut in_zone, mut on_machine) =
+        (vec![0usize; host_table.zone_count()], vec![0usize; host_table.machine_count()]);
     for candidates in &candidates {
-        let best = candidates
-            .iter()
-            .copied()
-            .min_by_key(|&host_index| (in_zone[host_table.zone[host_index]], on_machine[host_table.machine[host_index]], host_index));
+        let best = candidates.iter().copied().min_by_key(|&host_index| {
+            (
+                in_zone[host_table.zone_of[host_index]],
+                on_machine[host_table.machine_of[host_index]],
+                host_index,
+            )
+        });
         let best = best.unwrap_or_default();
-        in_zone[host_table.zone[best]] += 1;
-        on_machine[host_table.machine[best]] += 1;
+        in_zone[host_table.zone_of[best]] += 1;
+        on_machine[host_table.machine_of[best]] += 1;
         primaries.push(best);
     }
-    balance(&host_table.zone, &host_table.zone, &candidates, &mut primaries);
-    balance(&host_table.machine, &host_table.zone, &candidates, &mut primaries);
+    balance(&host_table.zone_of, &host_table.zone_of, &candidates, &mut primaries);
+    balance(&host_table.machine_of, &host_table.zone_of, &candidates, &mut primaries);
     for (group, primary) in groups.iter_mut().zip(primaries) {
         if let Some(index) = group.iter().position(|&host_index| host_index == primary) {
             group.swap(0, index);
@@ -40,10 +44,11 @@ pub(super) fn colocated_pairs(domain: &[usize], groups: &[Vec<usize>]) -> usize 
 }
 
 /// The distinct hosts of a shard with the fewest other shard members on their machine, and then in their zone.
-fn candidates(host_table: &Sites, group: &[usize]) -> Vec<usize> {
+fn candidates(host_table: &HostTable, group: &[usize]) -> Vec<usize> {
     let colocated = |host_index: usize| {
-        let shares = |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[host_index]).count();
-        (shares(&host_table.machine), shares(&host_table.zone))
+        let shares =
+            |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[host_index]).count();
+        (shares(&host_table.machine_of), shares(&host_table.zone_of))
     };
     let fewest = group.iter().map(|&host_index| colocated(host_index)).min();
     let mut best: Vec<usize> =
@@ -80,8 +85,11 @@ fn balance(domain: &[usize], zone: &[usize], candidates: &[Vec<usize>], primarie
         };
         // If not even the emptiest domain is better, no search can find one.
         let cannot_improve = loads[from] < threshold && in_zone[zone_of[from]] < zone_threshold;
-        let found =
-            if cannot_improve { None } else { augmenting_path(domain, candidates, primaries, from, improves_balance) };
+        let found = if cannot_improve {
+            None
+        } else {
+            augmenting_path(domain, candidates, primaries, from, improves_balance)
+        };
         let Some(chain) = found else {
             from += 1;
             continue;
@@ -125,7 +133,7 @@ fn augmenting_path(
                 }
                 reached[to] = Some((shard, host_index));
                 if improves_balance(to) {
-                    return Some(walk_back(domain, primaries, &reached, from, to));
+                    return Some(reconstruct_path(domain, primaries, &reached, from, to));
                 }
                 queue.push_back(to);
             }
@@ -134,7 +142,7 @@ fn augmenting_path(
     None
 }
 
-fn walk_back(
+fn reconstruct_path(
     domain: &[usize],
     primaries: &[usize],
     reached: &[Option<(usize, usize)>],

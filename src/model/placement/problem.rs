@@ -1,7 +1,7 @@
 //! What can be wrong with a placement, and how it is reported.
 
-use super::SitedNode;
-use super::hosts::Sites;
+use super::AssignedNode;
+use super::hosts::HostTable;
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::model::Slots;
 
@@ -41,15 +41,15 @@ pub(crate) enum PlacementProblem {
         reason: &'static str,
     },
     /// Slots assigned by two pins. The spans are those of their `slots` values.
-    SharedSlots { pin: Spanned<String>, other: Spanned<String>, slots: Slots },
+    OverlappingSlots { pin: Spanned<String>, other: Spanned<String>, slots: Slots },
     /// Slots that are left unassigned when every shard has pinned slots.
-    Uncovered {
+    UnassignedSlots {
         slots: Slots,
         /// The last pin with slots.
         pin: Spanned<String>,
     },
     /// A shard without slots, because the pins of the others have them all.
-    NoSlots {
+    ShardWithoutSlots {
         shard: u16,
         /// The pin with the most slots.
         pin: Option<Spanned<String>>,
@@ -153,19 +153,19 @@ impl PlacementProblem {
                 let title = format!("the slots of `{}` are invalid", pin.value);
                 Diagnostic::new(builtin::INVALID_FIELD, *span, title).help(*reason)
             }
-            PlacementProblem::SharedSlots { pin, other, slots } => {
+            PlacementProblem::OverlappingSlots { pin, other, slots } => {
                 let title = format!("`{}` and `{}` both have the slots {slots}", other.value, pin.value);
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .related(other.span, "the other pin's slots")
                     .help("assign each slot to one shard")
             }
-            PlacementProblem::Uncovered { slots, pin } => {
+            PlacementProblem::UnassignedSlots { slots, pin } => {
                 let title = format!("the slots {slots} are not assigned to any shard");
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .help("add them to the pin of a primary")
                     .note("a cluster with unassigned slots refuses all queries (`cluster-require-full-coverage`)")
             }
-            PlacementProblem::NoSlots { shard, pin } => {
+            PlacementProblem::ShardWithoutSlots { shard, pin } => {
                 let title = format!("shard {shard} has no slots: the pins of the other shards have them all");
                 let span = pin.as_ref().map_or(span, |pin| pin.span);
                 let help =
@@ -218,11 +218,17 @@ impl PlacementProblem {
 }
 
 /// Finds replicas on their primary's machine, and shards confined to one of several zones.
-pub(super) fn find_colocated(host_table: &Sites, groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) {
-    let name = |node: &SitedNode| host_table.name(node.host_index).to_owned();
+pub(super) fn find_colocated(
+    host_table: &HostTable,
+    groups: &[Vec<AssignedNode>],
+    problems: &mut Vec<PlacementProblem>,
+) {
+    let name = |node: &AssignedNode| host_table.name(node.host_index).to_owned();
     for (group, shard) in groups.iter().zip(1..) {
         let Some((primary, replicas)) = group.split_first() else { continue };
-        let on_machine = |node: &&SitedNode| host_table.machine[node.host_index] == host_table.machine[primary.host_index];
+        let on_machine = |node: &&AssignedNode| {
+            host_table.machine_of[node.host_index] == host_table.machine_of[primary.host_index]
+        };
         if let Some(replica) = replicas.iter().find(on_machine) {
             let pins = primary.pin.as_ref().zip(replica.pin.as_ref());
             problems.push(PlacementProblem::SharedMachine {
@@ -231,11 +237,13 @@ pub(super) fn find_colocated(host_table: &Sites, groups: &[Vec<SitedNode>], prob
                 replica: name(replica),
                 pins: pins
                     .map(|(primary_pin, replica_pin)| (primary_pin.name.clone(), replica_pin.name.clone())),
-                only_machine: host_table.machines() == 1,
+                only_machine: host_table.machine_count() == 1,
             });
-        } else if host_table.zones() > 1
+        } else if host_table.zone_count() > 1
             && !replicas.is_empty()
-            && replicas.iter().all(|node| host_table.zone[node.host_index] == host_table.zone[primary.host_index])
+            && replicas
+                .iter()
+                .all(|node| host_table.zone_of[node.host_index] == host_table.zone_of[primary.host_index])
         {
             problems.push(PlacementProblem::SharedZone { shard, primary: name(primary) });
         }

@@ -29,7 +29,7 @@ pub(crate) fn repin(spec: &mut RedisSpec) {
         pin.host.as_ref().is_none_or(is_listed) && shard_of(pin).is_none_or(|shard| shard < count)
     });
     if slots.iter().any(|slots| slots.0.is_empty()) || !Slots::uncovered(slots.iter()).0.is_empty() {
-        slots = balanced(&slots);
+        slots = rebalance_slots(&slots);
     }
     for (shard, slots) in slots.iter().enumerate() {
         let mut pins: Vec<&mut Spanned<PinSpec>> =
@@ -48,7 +48,7 @@ pub(crate) fn repin(spec: &mut RedisSpec) {
 }
 
 /// Splits the slots into shares whose sizes differ by at most one. Each shard keeps as many as possible.
-fn balanced(slots: &[Slots]) -> Vec<Slots> {
+fn rebalance_slots(slots: &[Slots]) -> Vec<Slots> {
     let total = usize::from(SLOT_COUNT);
     let mut order: Vec<usize> = (0..slots.len()).collect();
     order.sort_by_key(|shard| std::cmp::Reverse(slots[*shard].count()));
@@ -63,7 +63,7 @@ fn balanced(slots: &[Slots]) -> Vec<Slots> {
         let (more, rest) = free.split(share - usize::from(slots.count()));
         let mut ranges: Vec<SlotRange> = slots.0.iter().chain(&more.0).copied().collect();
         ranges.sort_unstable();
-        (*slots, free) = (Slots::joined(ranges.into_iter()), rest);
+        (*slots, free) = (Slots::from_sorted_ranges(ranges.into_iter()), rest);
     }
     kept
 }

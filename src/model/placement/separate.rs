@@ -6,7 +6,7 @@
 //! this is also sufficient, because any two domains together reach every shard. The difference is the slack of the
 //! domain. A shard that uses fewer nodes of a domain than it could reduces its slack, which must not become negative.
 
-use super::hosts::{Sites, totals};
+use super::hosts::{HostTable, nodes_per_domain};
 
 /// Whether primaries can be chosen so that no replica shares its primary's domain.
 pub(super) fn can_separate(totals: &[usize], shards: usize, shard_size: usize) -> bool {
@@ -15,18 +15,23 @@ pub(super) fn can_separate(totals: &[usize], shards: usize, shard_size: usize) -
 
 /// The hosts of each shard, its primary's first; `None` if the loads do not allow it.
 pub(super) fn separate(
-    host_table: &Sites,
+    host_table: &HostTable,
     domain: &[usize],
     loads: &[usize],
     shards: usize,
     shard_size: usize,
 ) -> Option<Vec<Vec<usize>>> {
-    let totals = totals(domain, loads);
+    let totals = nodes_per_domain(domain, loads);
     let primary_counts = primaries_per_domain(&totals, shards, shard_size)?;
-    let mut pool =
-        NodePool { host_table, domain, remaining: loads.to_vec(), primaries_on_site: vec![0; host_table.len()] };
-    let primary_domains: Vec<usize> = Sites::expand(&primary_counts).collect();
-    let mut groups: Vec<Vec<usize>> = primary_domains.iter().map(|&domain| vec![pool.primary(domain)]).collect();
+    let mut pool = NodePool {
+        host_table,
+        domain_of: domain,
+        remaining: loads.to_vec(),
+        primaries_on_host: vec![0; host_table.len()],
+    };
+    let primary_domains: Vec<usize> = HostTable::expand_counts(&primary_counts).collect();
+    let mut groups: Vec<Vec<usize>> =
+        primary_domains.iter().map(|&domain| vec![pool.take_primary(domain)]).collect();
     let mut unassigned_replicas: Vec<usize> =
         totals.iter().zip(&primary_counts).map(|(total, primaries)| total - primaries).collect();
     let mut slack: Vec<usize> = unassigned_replicas
@@ -35,13 +40,13 @@ pub(super) fn separate(
         .map(|(remaining, primaries)| (shards - primaries) * (shard_size - 1) - remaining)
         .collect();
     for (group, &primary_domain) in groups.iter_mut().zip(&primary_domains) {
-        let counts = spread(&mut unassigned_replicas, &slack, primary_domain, shard_size - 1);
+        let counts = replicas_per_domain(&mut unassigned_replicas, &slack, primary_domain, shard_size - 1);
         for (domain, &taken) in counts.iter().enumerate() {
             if domain != primary_domain {
                 slack[domain] = (slack[domain] + taken).saturating_sub(shard_size - 1);
             }
             for _ in 0..taken {
-                let host_index = pool.replica(domain, group);
+                let host_index = pool.take_replica(domain, group);
                 group.push(host_index);
             }
         }
@@ -69,18 +74,26 @@ fn primaries_per_domain(totals: &[usize], shards: usize, shard_size: usize) -> O
 }
 
 /// How many replicas a shard gets from each domain except its primary's: first what the slack requires, then evenly.
-fn spread(unassigned_replicas: &mut [usize], slack: &[usize], primary_domain: usize, replicas: usize) -> Vec<usize> {
+fn replicas_per_domain(
+    unassigned_replicas: &mut [usize],
+    slack: &[usize],
+    primary_domain: usize,
+    replicas: usize,
+) -> Vec<usize> {
     let mut counts = vec![0; unassigned_replicas.len()];
     let mut unassigned = replicas;
     for domain in (0..unassigned_replicas.len()).filter(|&domain| domain != primary_domain) {
-        let required = replicas.saturating_sub(slack[domain]).min(unassigned_replicas[domain]).min(unassigned);
+        let required =
+            replicas.saturating_sub(slack[domain]).min(unassigned_replicas[domain]).min(unassigned);
         counts[domain] = required;
         unassigned_replicas[domain] -= required;
         unassigned -= required;
     }
     for _ in 0..unassigned {
-        let others = (0..unassigned_replicas.len()).filter(|&domain| domain != primary_domain && unassigned_replicas[domain] > 0);
-        let Some(next) = others.min_by_key(|&domain| (counts[domain], std::cmp::Reverse(unassigned_replicas[domain])))
+        let others = (0..unassigned_replicas.len())
+            .filter(|&domain| domain != primary_domain && unassigned_replicas[domain] > 0);
+        let Some(next) =
+            others.min_by_key(|&domain| (counts[domain], std::cmp::Reverse(unassigned_replicas[domain])))
         else {
             break;
         };
@@ -92,36 +105,37 @@ fn spread(unassigned_replicas: &mut [usize], slack: &[usize], primary_domain: us
 
 /// The nodes that are not yet assigned.
 struct NodePool<'a> {
-    host_table: &'a Sites,
-    domain: &'a [usize],
+    host_table: &'a HostTable,
+    domain_of: &'a [usize],
     remaining: Vec<usize>,
-    primaries_on_site: Vec<usize>,
+    primaries_on_host: Vec<usize>,
 }
 
 impl NodePool<'_> {
     fn in_domain(&self, domain: usize) -> impl Iterator<Item = usize> {
-        (0..self.remaining.len()).filter(move |&host_index| self.domain[host_index] == domain && self.remaining[host_index] > 0)
+        (0..self.remaining.len())
+            .filter(move |&host_index| self.domain_of[host_index] == domain && self.remaining[host_index] > 0)
     }
 
-    fn primary(&mut self, domain: usize) -> usize {
+    fn take_primary(&mut self, domain: usize) -> usize {
         let best = self
             .in_domain(domain)
-            .min_by_key(|&host_index| (self.primaries_on_site[host_index], host_index))
+            .min_by_key(|&host_index| (self.primaries_on_host[host_index], host_index))
             .unwrap_or_default();
-        self.primaries_on_site[best] += 1;
+        self.primaries_on_host[best] += 1;
         self.take(best)
     }
 
     /// Prefers a machine without a node of the shard.
-    fn replica(&mut self, domain: usize, group: &[usize]) -> usize {
+    fn take_replica(&mut self, domain: usize, group: &[usize]) -> usize {
         let colocated = |host_index: usize| {
             let shares =
                 |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[host_index]).count();
-            (shares(&self.host_table.machine), shares(&self.host_table.zone))
+            (shares(&self.host_table.machine_of), shares(&self.host_table.zone_of))
         };
-        let best = self
-            .in_domain(domain)
-            .min_by_key(|&host_index| (colocated(host_index), std::cmp::Reverse(self.remaining[host_index]), host_index));
+        let best = self.in_domain(domain).min_by_key(|&host_index| {
+            (colocated(host_index), std::cmp::Reverse(self.remaining[host_index]), host_index)
+        });
         self.take(best.unwrap_or_default())
     }
 

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::{PlacementProblem, SitedNode};
+use super::{AssignedNode, PlacementProblem};
 use crate::model::{SlotRange, Slots};
 
 /// `CLUSTER_SLOTS` in cluster.h.
@@ -41,7 +41,7 @@ impl FromStr for Slots {
                 return Err(InvalidSlots { range: pair[1].1.clone(), reason: "this slot is already listed" });
             }
         }
-        Ok(Slots::joined(ranges.into_iter().map(|(range, _)| range)))
+        Ok(Slots::from_sorted_ranges(ranges.into_iter().map(|(range, _)| range)))
     }
 }
 
@@ -53,7 +53,7 @@ fn parse_slot(text: &str) -> Option<u16> {
 
 impl Slots {
     /// Merges adjacent ranges. The input must be sorted and must not overlap.
-    pub(super) fn joined(ranges: impl Iterator<Item = SlotRange>) -> Self {
+    pub(super) fn from_sorted_ranges(ranges: impl Iterator<Item = SlotRange>) -> Self {
         let mut joined: Vec<SlotRange> = Vec::new();
         for range in ranges {
             match joined.last_mut() {
@@ -82,7 +82,7 @@ impl Slots {
             }
         }
         shared.sort_unstable();
-        Slots::joined(shared.into_iter())
+        Slots::from_sorted_ranges(shared.into_iter())
     }
 
     /// The slots that none of the shards has.
@@ -157,7 +157,7 @@ pub(crate) fn even_slots(shards: u16) -> Vec<Slots> {
 }
 
 /// The slots of each shard: those of its primary's pin. Shards without pinned slots share the rest.
-pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) -> Vec<Slots> {
+pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementProblem>) -> Vec<Slots> {
     let pinned: Vec<Option<Slots>> = groups
         .iter()
         .map(|group| group.iter().find_map(|node| node.pin.as_ref()?.slots.clone()).map(|slots| slots.value))
@@ -170,19 +170,20 @@ pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProb
     if unpinned == 0 && !unassigned.0.is_empty() {
         let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
         if let Some(pin) = pins.rev().find(|pin| pin.slots.is_some()) {
-            problems.push(PlacementProblem::Uncovered { slots: unassigned.clone(), pin: pin.name.clone() });
+            problems
+                .push(PlacementProblem::UnassignedSlots { slots: unassigned.clone(), pin: pin.name.clone() });
         }
     }
     let mut shares = unassigned.split_evenly(unpinned).into_iter();
     let slots: Vec<Slots> =
         pinned.into_iter().map(|slots| slots.or_else(|| shares.next()).unwrap_or_default()).collect();
     for (shard, _) in (1..).zip(&slots).filter(|(_, slots)| slots.0.is_empty()) {
-        problems.push(PlacementProblem::NoSlots { shard, pin: pin_with_most_slots(groups) });
+        problems.push(PlacementProblem::ShardWithoutSlots { shard, pin: pin_with_most_slots(groups) });
     }
     slots
 }
 
-fn pin_with_most_slots(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::Spanned<String>> {
+fn pin_with_most_slots(groups: &[Vec<AssignedNode>]) -> Option<crate::diagnostic::Spanned<String>> {
     let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|s| s.value.count()))

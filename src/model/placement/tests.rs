@@ -42,12 +42,12 @@ impl TestHosts {
         self.list.iter().map(host).collect()
     }
 
-    fn place(&self, shards: u16, replicas: u16, pins: &Named<PinSpec>) -> Placement {
-        place(&PlacementRequest { hosts: &self.hosts(), shards, replicas, port: 7000, pins })
+    fn place(&self, shards: u16, replicas: u16, pins: &NameMap<PinSpec>) -> Placement {
+        place(&PlacementRequest { hosts: &self.hosts(), shards, replicas, base_port: 7000, pins })
     }
 
     fn place_without_pins(&self, shards: u16, replicas: u16) -> Placement {
-        self.place(shards, replicas, &Named::default())
+        self.place(shards, replicas, &NameMap::default())
     }
 
     fn machine(&self, host: HostId) -> String {
@@ -74,7 +74,7 @@ impl TestHosts {
         placement.shards.iter().map(shared).sum()
     }
 
-    fn domains(&self, domain: impl Fn(&Self, HostId) -> String) -> Vec<usize> {
+    fn entries_per_domain(&self, domain: impl Fn(&Self, HostId) -> String) -> Vec<usize> {
         let mut counts = std::collections::BTreeMap::new();
         for &host in &self.list {
             *counts.entry(domain(self, HostId(host))).or_insert(0) += 1;
@@ -153,7 +153,7 @@ fn assert_separated_if_possible(fleet: &TestHosts, shards: u16, replicas: u16) {
         assert_eq!(placement.nodes.iter().filter(|n| n.host.0 == host).count(), listed, "{fleet:?}");
     }
     for domain in [TestHosts::machine, TestHosts::zone] {
-        let mut counts = fleet.domains(domain);
+        let mut counts = fleet.entries_per_domain(domain);
         let possible = is_separable(&mut counts, shards.into(), replicas.into());
         let pairs = fleet.colocated_pairs(&placement, domain);
         assert!(!possible || pairs == 0, "{pairs} pairs: {fleet:?} {shards}×{replicas} {placement:?}");
@@ -232,7 +232,7 @@ proptest! {
         assert_valid(&fleet, &placement, shards, replicas);
         if fleet.list.len() != placement.nodes.len() {
             for domain in [TestHosts::machine, TestHosts::zone] {
-                let several = fleet.domains(domain).len() > 1;
+                let several = fleet.entries_per_domain(domain).len() > 1;
                 prop_assert!(!several || fleet.colocated_pairs(&placement, domain) == 0, "{placement:?}");
             }
         }
@@ -278,7 +278,7 @@ proptest! {
             prop_assert_eq!((same.host, same.port, same.shard, same.role), (node.host, node.port, node.shard, node.role));
         }
         let free = fleet.list.len() != second.nodes.len() && fleet.colocated_pairs(&first, TestHosts::machine) == 0;
-        if free && fleet.domains(TestHosts::machine).len() > usize::from(replicas) {
+        if free && fleet.entries_per_domain(TestHosts::machine).len() > usize::from(replicas) {
             prop_assert_eq!(fleet.colocated_pairs(&second, TestHosts::machine), 0, "{:?}", second);
         }
     }
@@ -310,7 +310,7 @@ fn spec(text: &str) -> Spec {
     decode_spec(&format!("{head}{text}")).0
 }
 
-fn pins(spec: &Spec) -> &Named<PinSpec> {
+fn pins(spec: &Spec) -> &NameMap<PinSpec> {
     &spec.redis.get("c").unwrap().value.pins
 }
 
@@ -393,9 +393,9 @@ fn a_thousand_nodes_can_be_placed() {
 fn running_out_of_ports_is_reported() {
     let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 1]);
     let hosts = fleet.hosts();
-    let pins = Named::default();
+    let pins = NameMap::default();
     let placement =
-        place(&PlacementRequest { hosts: &hosts, shards: 3, replicas: 1, port: 55_534, pins: &pins });
+        place(&PlacementRequest { hosts: &hosts, shards: 3, replicas: 1, base_port: 55_534, pins: &pins });
     assert_eq!(
         placement.problems.iter().filter(|p| matches!(p, PlacementProblem::NoPortsLeft { .. })).count(),
         2
@@ -468,13 +468,13 @@ fn all_slots_must_be_assigned() {
     };
     let gap = place(["0-5000", "5461-10922", "10923-16383"], 3);
     assert!(
-        matches!(&gap.problems[..], [PlacementProblem::Uncovered { slots, .. }] if slots.to_string() == "5001-5460")
+        matches!(&gap.problems[..], [PlacementProblem::UnassignedSlots { slots, .. }] if slots.to_string() == "5001-5460")
     );
     // A fourth shard gets the remaining slots; no other slots move.
     let grown = place(["0-5000", "5461-10922", "10923-16383"], 4);
     assert_eq!((grown.problems.len(), grown.shards[3].slots.to_string()), (0, "5001-5460".into()));
     let full = place(["0-5460", "5461-10922", "10923-16383"], 4);
-    assert!(matches!(&full.problems[..], [PlacementProblem::NoSlots { shard: 4, .. }]));
+    assert!(matches!(&full.problems[..], [PlacementProblem::ShardWithoutSlots { shard: 4, .. }]));
 }
 
 /// A deployment as lowering creates it from a placement, with only the parts that pins need.
@@ -514,16 +514,16 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         target: Target::new(Engine::Redis, VersionRange::minor(7, 2), build),
         version_span: span,
         topology: Topology::Cluster { shards: placement.shards.iter().map(shard).collect() },
-        shared: std::sync::Arc::default(),
+        shared_settings: std::sync::Arc::default(),
         nodes: placement.nodes.iter().map(node).collect(),
-        complete: true,
-        lossy: false,
+        all_nodes_resolved: true,
+        spec_partially_parsed: false,
         users: Vec::new(),
         replication: None,
         observer: None,
         tls: None,
         spec: std::sync::Arc::new(record.value.clone()),
-        invalid: BTreeSet::new(),
+        invalid_settings: BTreeSet::new(),
     };
     (fleet.names.iter().zip(&fleet.addresses).map(host).collect(), deployment)
 }

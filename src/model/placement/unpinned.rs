@@ -1,7 +1,7 @@
 //! Places the nodes without pins. Pinned nodes stay where they are.
 
-use super::SitedNode;
-use super::hosts::Sites;
+use super::AssignedNode;
+use super::hosts::HostTable;
 use super::pins::Pin;
 use crate::spec::PinRole;
 
@@ -10,47 +10,47 @@ use crate::spec::PinRole;
 /// Missing nodes are added greedily. If one ends up on the same machine or in the same zone as its primary or
 /// replica, unpinned nodes are moved along an augmenting path to separate them.
 pub(super) fn place_unpinned(
-    host_table: &Sites,
+    host_table: &HostTable,
     shards: usize,
     shard_size: usize,
     pins: &[Pin],
-) -> Vec<Vec<SitedNode>> {
+) -> Vec<Vec<AssignedNode>> {
     let mut partial = PartialPlacement::new(host_table, shards, shard_size, pins);
     for rank in 0..shard_size {
         for shard in 0..shards {
             if partial.nodes[shard][rank].is_none() {
-                let host_index = partial.best_site(shard, rank == 0);
-                partial.put(shard, rank, SitedNode { host_index, pin: None });
+                let host_index = partial.best_host(shard, rank == 0);
+                partial.put(shard, rank, AssignedNode { host_index, pin: None });
             }
         }
     }
-    partial.resolve_clashes();
+    partial.separate_colocated();
     partial.nodes.into_iter().map(|group| group.into_iter().flatten().collect()).collect()
 }
 
 struct PartialPlacement<'a> {
-    host_table: &'a Sites,
+    host_table: &'a HostTable,
     /// Whether each entry of the host list gets exactly one node.
-    exact: bool,
+    one_node_per_entry: bool,
     /// Indexed by shard, then by rank (the position within the shard). Rank 0 is the primary.
-    nodes: Vec<Vec<Option<SitedNode>>>,
+    nodes: Vec<Vec<Option<AssignedNode>>>,
     /// The number of nodes on each host.
     loads: Vec<usize>,
-    in_zone: Vec<usize>,
+    nodes_in_zone: Vec<usize>,
     primaries_in_zone: Vec<usize>,
     primaries_on_machine: Vec<usize>,
 }
 
 impl<'a> PartialPlacement<'a> {
-    fn new(host_table: &'a Sites, shards: usize, shard_size: usize, pins: &[Pin]) -> Self {
+    fn new(host_table: &'a HostTable, shards: usize, shard_size: usize, pins: &[Pin]) -> Self {
         let mut partial = PartialPlacement {
             host_table,
-            exact: host_table.entries() == shards * shard_size,
+            one_node_per_entry: host_table.total_entries() == shards * shard_size,
             nodes: vec![vec![None; shard_size]; shards],
             loads: vec![0; host_table.len()],
-            in_zone: vec![0; host_table.zones()],
-            primaries_in_zone: vec![0; host_table.zones()],
-            primaries_on_machine: vec![0; host_table.machines()],
+            nodes_in_zone: vec![0; host_table.zone_count()],
+            primaries_in_zone: vec![0; host_table.zone_count()],
+            primaries_on_machine: vec![0; host_table.machine_count()],
         };
         for pin in pins {
             let shard = usize::from(pin.shard) - 1;
@@ -59,19 +59,19 @@ impl<'a> PartialPlacement<'a> {
                 PinRole::Replica => (1..shard_size).find(|&rank| partial.nodes[shard][rank].is_none()),
             };
             if let Some(rank) = rank {
-                partial.put(shard, rank, SitedNode { host_index: pin.host_index, pin: Some(pin.clone()) });
+                partial.put(shard, rank, AssignedNode { host_index: pin.host_index, pin: Some(pin.clone()) });
             }
         }
         partial
     }
 
-    fn put(&mut self, shard: usize, rank: usize, node: SitedNode) {
+    fn put(&mut self, shard: usize, rank: usize, node: AssignedNode) {
         let host_index = node.host_index;
         self.loads[host_index] += 1;
-        self.in_zone[self.host_table.zone[host_index]] += 1;
+        self.nodes_in_zone[self.host_table.zone_of[host_index]] += 1;
         if rank == 0 {
-            self.primaries_in_zone[self.host_table.zone[host_index]] += 1;
-            self.primaries_on_machine[self.host_table.machine[host_index]] += 1;
+            self.primaries_in_zone[self.host_table.zone_of[host_index]] += 1;
+            self.primaries_on_machine[self.host_table.machine_of[host_index]] += 1;
         }
         self.nodes[shard][rank] = Some(node);
     }
@@ -83,32 +83,37 @@ impl<'a> PartialPlacement<'a> {
         for (rank, node) in self.nodes[shard].iter().enumerate() {
             let Some(node) = node.as_ref().filter(|_| rank != own_rank) else { continue };
             let weight = if rank == 0 || own_rank == 0 { self.nodes[shard].len() } else { 1 };
-            on_machine += usize::from(self.host_table.machine[node.host_index] == self.host_table.machine[host_index]) * weight;
-            in_zone += usize::from(self.host_table.zone[node.host_index] == self.host_table.zone[host_index]) * weight;
+            on_machine += usize::from(
+                self.host_table.machine_of[node.host_index] == self.host_table.machine_of[host_index],
+            ) * weight;
+            in_zone +=
+                usize::from(self.host_table.zone_of[node.host_index] == self.host_table.zone_of[host_index])
+                    * weight;
         }
         (on_machine, in_zone)
     }
 
     fn is_full(&self, host_index: usize) -> bool {
-        self.exact && self.loads[host_index] >= self.host_table.entry_counts[host_index]
+        self.one_node_per_entry && self.loads[host_index] >= self.host_table.times_listed[host_index]
     }
 
-    fn best_site(&self, shard: usize, is_primary: bool) -> usize {
+    fn best_host(&self, shard: usize, is_primary: bool) -> usize {
         let rank = if is_primary { 0 } else { usize::MAX };
         let best = (0..self.host_table.len()).min_by_key(|&host_index| {
-            let (zone, machine) = (self.host_table.zone[host_index], self.host_table.machine[host_index]);
+            let (zone, machine) =
+                (self.host_table.zone_of[host_index], self.host_table.machine_of[host_index]);
             let primaries = if is_primary {
                 (self.primaries_in_zone[zone], self.primaries_on_machine[machine])
             } else {
                 (0, 0)
             };
-            let nodes_per_entry = self.loads[host_index] / self.host_table.entry_counts[host_index].max(1);
+            let nodes_per_entry = self.loads[host_index] / self.host_table.times_listed[host_index].max(1);
             (
                 self.is_full(host_index),
                 self.colocation_cost(shard, rank, host_index),
                 primaries,
                 nodes_per_entry,
-                self.in_zone[zone],
+                self.nodes_in_zone[zone],
                 host_index,
             )
         });
@@ -116,21 +121,22 @@ impl<'a> PartialPlacement<'a> {
     }
 
     /// Tries to move each unpinned node that shares a failure domain with its primary or with one of its replicas.
-    fn resolve_clashes(&mut self) {
-        if !self.exact {
+    fn separate_colocated(&mut self) {
+        if !self.one_node_per_entry {
             return;
         }
         for domain in [DomainLevel::Machine, DomainLevel::Zone] {
             for shard in 0..self.nodes.len() {
                 for rank in 0..self.nodes[shard].len() {
                     if self.is_unpinned(shard, rank)
-                        && self.clashes(shard, rank, self.host_index(shard, rank), domain)
+                        && self.would_colocate(shard, rank, self.host_index(shard, rank), domain)
                     {
-                        let before = (self.nodes.clone(), self.loads.clone(), self.count_pairs());
+                        let before = (self.nodes.clone(), self.loads.clone(), self.count_colocated_pairs());
                         let host_index = self.host_index(shard, rank);
                         self.loads[host_index] -= 1;
                         let mut visited = vec![false; self.host_table.len()];
-                        if !self.relocate(shard, rank, domain, &mut visited) || self.count_pairs() >= before.2
+                        if !self.relocate(shard, rank, domain, &mut visited)
+                            || self.count_colocated_pairs() >= before.2
                         {
                             (self.nodes, self.loads) = (before.0, before.1);
                         }
@@ -142,8 +148,9 @@ impl<'a> PartialPlacement<'a> {
 
     /// Finds a new host for a node that gave up its old one. Other nodes may have to move.
     fn relocate(&mut self, shard: usize, rank: usize, domain: DomainLevel, visited: &mut [bool]) -> bool {
-        let candidates: Vec<usize> =
-            (0..self.host_table.len()).filter(|&host_index| !self.clashes(shard, rank, host_index, domain)).collect();
+        let candidates: Vec<usize> = (0..self.host_table.len())
+            .filter(|&host_index| !self.would_colocate(shard, rank, host_index, domain))
+            .collect();
         if let Some(&host_index) = candidates.iter().find(|&&host_index| !self.is_full(host_index)) {
             self.move_to(shard, rank, host_index);
             return true;
@@ -190,11 +197,14 @@ impl<'a> PartialPlacement<'a> {
     fn unpinned_on(&self, host_index: usize) -> Vec<(usize, usize)> {
         let all = (0..self.nodes.len())
             .flat_map(|shard| (0..self.nodes[shard].len()).map(move |rank| (shard, rank)));
-        all.filter(|&(shard, rank)| self.host_index(shard, rank) == host_index && self.is_unpinned(shard, rank)).collect()
+        all.filter(|&(shard, rank)| {
+            self.host_index(shard, rank) == host_index && self.is_unpinned(shard, rank)
+        })
+        .collect()
     }
 
     /// Whether putting the node on `host` would put a primary and its replica in the same failure domain.
-    fn clashes(&self, shard: usize, rank: usize, host_index: usize, domain: DomainLevel) -> bool {
+    fn would_colocate(&self, shard: usize, rank: usize, host_index: usize, domain: DomainLevel) -> bool {
         let (on_machine, in_zone) = self.colocation_cost(shard, rank, host_index);
         let primary_weight = self.nodes[shard].len();
         match domain {
@@ -204,12 +214,15 @@ impl<'a> PartialPlacement<'a> {
     }
 
     /// The number of replicas on their primary's machine, and the number in their primary's zone.
-    fn count_pairs(&self) -> (usize, usize) {
-        let groups: Vec<Vec<usize>> =
-            self.nodes.iter().map(|group| group.iter().flatten().map(|node| node.host_index).collect()).collect();
+    fn count_colocated_pairs(&self) -> (usize, usize) {
+        let groups: Vec<Vec<usize>> = self
+            .nodes
+            .iter()
+            .map(|group| group.iter().flatten().map(|node| node.host_index).collect())
+            .collect();
         (
-            super::primaries::colocated_pairs(&self.host_table.machine, &groups),
-            super::primaries::colocated_pairs(&self.host_table.zone, &groups),
+            super::primaries::colocated_pairs(&self.host_table.machine_of, &groups),
+            super::primaries::colocated_pairs(&self.host_table.zone_of, &groups),
         )
     }
 }

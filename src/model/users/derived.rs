@@ -10,13 +10,13 @@ use crate::servers::text::acl::AclRule;
 /// primary may refuse it. No keys or channels.
 pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     let mut rules = Vec::new();
-    if has_channels(version) {
+    if supports_channel_acls(version) {
         rules.push(AclRule::ResetChannels);
     }
-    rules.extend(["ping", "psync", "replconf", "role"].map(|name| allow(name, None)));
-    rules.push(allow("info", Some("keyspace")));
+    rules.extend(["ping", "psync", "replconf", "role"].map(|name| allow_command(name, None)));
+    rules.push(allow_command("info", Some("keyspace")));
     if engine == Engine::Valkey && version >= Version::new(8, 0, 0) {
-        rules.push(allow("sync", None));
+        rules.push(allow_command("sync", None));
     }
     rules
 }
@@ -29,18 +29,18 @@ pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
 /// one that sentinels use to find each other.
 pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     let mut rules = Vec::new();
-    if has_channels(version) {
+    if supports_channel_acls(version) {
         rules.extend([AclRule::ResetChannels, AclRule::Channel(b"__sentinel__:hello".to_vec())]);
     }
     let commands = ["exec", "info", "multi", "ping", "publish", "role", "slaveof", "subscribe"];
-    rules.extend(commands.map(|name| allow(name, None)));
+    rules.extend(commands.map(|name| allow_command(name, None)));
     let subcommands = [("client", "kill"), ("client", "setname"), ("config", "rewrite"), ("script", "kill")];
-    rules.extend(subcommands.map(|(name, sub)| allow(name, Some(sub))));
+    rules.extend(subcommands.map(|(name, sub)| allow_command(name, Some(sub))));
     if engine == Engine::Valkey && version >= Version::new(9, 0, 0) {
         rules.extend([
-            allow("failover", None),
-            allow("client", Some("pause")),
-            allow("client", Some("unpause")),
+            allow_command("failover", None),
+            allow_command("client", Some("pause")),
+            allow_command("client", Some("unpause")),
         ]);
     }
     rules
@@ -51,20 +51,20 @@ pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
 /// with the first argument `get`", so the same rules work there.
 pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
     let mut rules = Vec::new();
-    if has_channels(version) {
+    if supports_channel_acls(version) {
         rules.push(AclRule::ResetChannels);
     }
-    rules.push(allow("info", None));
-    rules.extend([allow("config", Some("get")), allow("acl", Some("list"))]);
+    rules.push(allow_command("info", None));
+    rules.extend([allow_command("config", Some("get")), allow_command("acl", Some("list"))]);
     if in_cluster {
-        rules.extend([allow("cluster", Some("nodes")), allow("cluster", Some("info"))]);
+        rules.extend([allow_command("cluster", Some("nodes")), allow_command("cluster", Some("info"))]);
     }
     if samples_keys {
         // None of these commands reveals a key's value. `SLOWLOG` is left out because it would.
         rules.push(AclRule::AllKeys);
-        rules.extend(["scan", "ttl", "type"].map(|name| allow(name, None)));
-        rules.extend(["encoding", "freq", "idletime"].map(|sub| allow("object", Some(sub))));
-        rules.push(allow("memory", Some("usage")));
+        rules.extend(["scan", "ttl", "type"].map(|name| allow_command(name, None)));
+        rules.extend(["encoding", "freq", "idletime"].map(|sub| allow_command("object", Some(sub))));
+        rules.push(allow_command("memory", Some("usage")));
     }
     rules
 }
@@ -73,17 +73,18 @@ pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: b
 /// `SENTINEL CONFIG GET` without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15:
 /// "Allowing first-arg of a subcommand is not supported").
 pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
-    let mut rules = vec![AclRule::ResetChannels, allow("info", None), allow("acl", Some("list"))];
+    let mut rules =
+        vec![AclRule::ResetChannels, allow_command("info", None), allow_command("acl", Some("list"))];
     let subcommands = ["ckquorum", "config", "masters", "sentinels", "slaves"];
-    rules.extend(subcommands.map(|sub| allow("sentinel", Some(sub))));
+    rules.extend(subcommands.map(|sub| allow_command("sentinel", Some(sub))));
     rules
 }
 
 /// ACLs have channels from 6.2 on.
-pub(super) fn has_channels(version: Version) -> bool {
+pub(super) fn supports_channel_acls(version: Version) -> bool {
     version >= Version::new(6, 2, 0)
 }
 
-pub(super) fn allow(name: &str, sub: Option<&str>) -> AclRule {
+pub(super) fn allow_command(name: &str, sub: Option<&str>) -> AclRule {
     AclRule::Command { allow: true, name: name.to_owned(), sub: sub.map(str::to_owned) }
 }

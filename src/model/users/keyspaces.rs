@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use super::derived::{allow, has_channels};
+use super::derived::{allow_command, supports_channel_acls};
 use crate::diagnostic::Spanned;
 use crate::model::Grant;
 use crate::servers::catalog::{Target, Version, acl};
@@ -34,9 +34,13 @@ pub(crate) struct RequiredPermissions {
 
 impl RequiredPermissions {
     /// Computes the requirements on the oldest target version.
-    pub(crate) fn new(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
+    pub(crate) fn new(
+        Grant { keyspace, can_write: writes, .. }: Grant<'_>,
+        target: &Target,
+        in_cluster: bool,
+    ) -> Self {
         let pattern_and_example =
-            |key: &KeyTemplate, suffix: &str| (key.pattern() + suffix, key.example() + suffix);
+            |key: &KeyTemplate, suffix: &str| (key.acl_pattern() + suffix, key.example() + suffix);
         let mut keys = vec![pattern_and_example(&keyspace.key, "")];
         // Pairs of read commands and write commands.
         let mut commands: Vec<(&'static str, &'static str)> = Vec::new();
@@ -84,7 +88,7 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
         for (pattern, _) in required.keys {
             // Patterns that only allow reading exist from 7.0 on.
             keys.entry(pattern).or_insert((grant.span, false)).1 |=
-                grant.writes || version < Version::new(7, 0, 0);
+                grant.can_write || version < Version::new(7, 0, 0);
         }
         for command in required.commands {
             commands.entry(command).or_insert(grant.span);
@@ -98,12 +102,13 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
     });
     let channels = grants
         .first()
-        .filter(|_| has_channels(version))
+        .filter(|_| supports_channel_acls(version))
         .map(|first| Spanned::new(AclRule::ResetChannels, first.span));
     let keys = keys.into_iter().map(|(pattern, (span, write))| {
         Spanned::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span)
     });
-    let commands = commands.into_iter().map(|((name, sub), span)| Spanned::new(allow(name, sub), span));
+    let commands =
+        commands.into_iter().map(|((name, sub), span)| Spanned::new(allow_command(name, sub), span));
     channels.into_iter().chain(keys).chain(commands).collect()
 }
 

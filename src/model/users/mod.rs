@@ -14,7 +14,7 @@ mod validate;
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::{AclRule, write_acl_line};
-use crate::spec::{Named, SecretRef, UserPassword, UserSpec};
+use crate::spec::{NameMap, SecretRef, UserPassword, UserSpec};
 
 use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
@@ -34,13 +34,13 @@ const DEFAULT_USER: &str = "default";
 /// What the users of a deployment are derived from.
 #[derive(Debug, Clone, Copy)]
 pub struct UserInputs<'a> {
-    pub declared: &'a Named<UserSpec>,
+    pub declared_users: &'a NameMap<UserSpec>,
     /// The keyspaces of all deployments.
     pub keyspaces: &'a [Keyspace],
     /// The user that replicas log in as.
     pub replication: Option<&'a Login>,
     /// The user that the sentinels log in as.
-    pub sentinel: Option<&'a Login>,
+    pub sentinel_auth: Option<&'a Login>,
     /// The user that the `drift` command logs in as.
     pub observer: Option<&'a Login>,
     /// Whether the observer may sample keys.
@@ -48,7 +48,7 @@ pub struct UserInputs<'a> {
     pub in_cluster: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
-    pub channels_open: Option<bool>,
+    pub all_channels_by_default: Option<bool>,
     /// The password of the default user.
     pub requirepass: Option<&'a Spanned<SecretRef>>,
     /// The deployment's name, for diagnostics.
@@ -66,36 +66,41 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
     let mut user_diagnostics = Diagnostics::default();
     let derived = derived_users(inputs, &mut user_diagnostics);
     let mut users = Vec::new();
-    for (name, spec) in inputs.declared.iter() {
+    for (name, spec) in inputs.declared_users.iter() {
         let passwords = spec.value.passwords.as_ref().map(|list| list.value.0.clone()).unwrap_or_default();
         let rules = vec![enabled_rule(&spec.value, name.span)];
         let mut user = User::new(name.clone(), passwords, rules, None);
         match (derived.iter().find(|derived| derived.name.value == name.value), &spec.value.rules) {
             (Some(derived), None) => merge(&mut user, derived),
             (Some(derived), Some(rules)) => {
-                user.complete = false;
+                user.rules_valid = false;
                 user_diagnostics.push(explicit_rules_conflict(derived, rules.span));
             }
             (None, Some(_)) => {
                 let before = user_diagnostics.len();
-                user.rules.extend(rules::read(inputs, name, &spec.value, &mut user_diagnostics));
-                user.complete = user_diagnostics.len() == before;
+                user.rules.extend(rules::parse_and_validate(
+                    inputs,
+                    name,
+                    &spec.value,
+                    &mut user_diagnostics,
+                ));
+                user.rules_valid = user_diagnostics.len() == before;
             }
             (None, None) => {
                 let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
                 let is_known = |name: &Spanned<String>| {
                     grants.iter().any(|grant| grant.keyspace.name.value == name.value)
                 };
-                user.complete = spec.keyspace_names().all(is_known);
+                user.rules_valid = spec.keyspace_names().all(is_known);
                 user.rules.extend(keyspaces::rules(&grants, inputs.target, inputs.in_cluster));
             }
         }
         users.push(user);
     }
-    users.extend(derived.into_iter().filter(|derived| !inputs.declared.declares(&derived.name.value)));
-    if let Some(first) = users.first().filter(|_| !inputs.declared.declares(DEFAULT_USER)) {
+    users.extend(derived.into_iter().filter(|derived| !inputs.declared_users.declares(&derived.name.value)));
+    if let Some(first) = users.first().filter(|_| !inputs.declared_users.declares(DEFAULT_USER)) {
         let span = first.name.span;
-        if inputs.declared.is_empty() {
+        if inputs.declared_users.is_empty() {
             // If replicas log in as the default user, the replication password is also the default user's password
             // (`derived::shared` in lowering).
             let replica_password =
@@ -148,7 +153,7 @@ fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>
         rules.push(AclRule::NoPass);
     }
     rules.push(AclRule::AllKeys);
-    if derived::has_channels(target.versions.first) {
+    if derived::supports_channel_acls(target.versions.first) {
         rules.push(AclRule::AllChannels);
     }
     rules.push(AclRule::AllCommands);
@@ -159,9 +164,12 @@ fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>
 
 /// Reports servers that would log in as the default user although it is off.
 fn check_default_user_logins(inputs: &UserInputs<'_>, users: Span) -> Vec<Diagnostic> {
-    let logins =
-        [(inputs.replication, "replicas log", "replication"), (inputs.sentinel, "the sentinels log", "auth")];
-    let has_non_default_user = |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER);
+    let logins = [
+        (inputs.replication, "replicas log", "replication"),
+        (inputs.sentinel_auth, "the sentinels log", "auth"),
+    ];
+    let has_non_default_user =
+        |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER);
     let logins = logins.into_iter().filter_map(|(login, actor, key)| Some((login?, actor, key)));
     logins
         .filter(|(login, ..)| !has_non_default_user(login))
@@ -189,7 +197,7 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     let (engine, version) = (target.engine, target.versions.first);
     let logins = [
         (inputs.replication, Derivation::Replication, replication_rules(engine, version)),
-        (inputs.sentinel, Derivation::SentinelAuth, sentinel_rules(engine, version)),
+        (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
         (
             inputs.observer,
             Derivation::Observer,
@@ -248,11 +256,11 @@ fn merge(user: &mut User, other: &User) {
             user.rules.push(rule.clone());
         }
     }
-    user.derived = user.derived.or(other.derived);
+    user.derived_from = user.derived_from.or(other.derived_from);
 }
 
 fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
-    let (actor, key) = match derived.derived {
+    let (actor, key) = match derived.derived_from {
         Some(Derivation::SentinelAuth) => ("the sentinels log", "auth"),
         Some(Derivation::Observer) => ("drift logs", "observer"),
         _ => ("replicas log", "replication"),
@@ -268,7 +276,7 @@ fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
 }
 
 /// Whether new users can use all channels on the oldest target version.
-fn channels_open(inputs: &UserInputs<'_>) -> bool {
+fn allows_all_channels_by_default(inputs: &UserInputs<'_>) -> bool {
     let known = acl::behaviour(inputs.target, inputs.target.versions.first);
-    inputs.channels_open.unwrap_or_else(|| known.is_some_and(|behaviour| behaviour.channels_open))
+    inputs.all_channels_by_default.unwrap_or_else(|| known.is_some_and(|behaviour| behaviour.channels_open))
 }

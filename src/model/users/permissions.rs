@@ -49,7 +49,7 @@ pub struct AclSelector {
     /// Commands and subcommands (`config|get`).
     commands: CommandSet,
     /// Commands that are only allowed with a certain first argument.
-    first_arguments: BTreeSet<(String, String)>,
+    allowed_first_args: BTreeSet<(String, String)>,
     context: AclContext,
 }
 
@@ -59,7 +59,7 @@ struct AclContext {
     catalog: Catalog,
     version: Version,
     commands: Arc<VersionCommands>,
-    channels_open: bool,
+    all_channels_by_default: bool,
 }
 
 /// The permissions that rules give on a version. `channels_open` is true if `acl-pubsub-default` is `allchannels`.
@@ -74,7 +74,7 @@ pub fn evaluate_rules<'r>(
         catalog,
         version,
         commands: VersionCommands::for_version(catalog, version),
-        channels_open,
+        all_channels_by_default: channels_open,
     };
     let new_user = || Permissions {
         enabled: false,
@@ -113,28 +113,29 @@ impl AclSelector {
         AclSelector {
             all_keys: false,
             keys: Vec::new(),
-            all_channels: context.channels_open,
+            all_channels: context.all_channels_by_default,
             channels: Vec::new(),
             databases: None,
             commands: CommandSet::default(),
-            first_arguments: BTreeSet::new(),
+            allowed_first_args: BTreeSet::new(),
             context: context.clone(),
         }
     }
 
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
     pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
-        let Some(sub) = sub else { return self.has(name, None) };
+        let Some(sub) = sub else { return self.has_command_bit(name, None) };
         let is_subcommand = acl::command(self.context.catalog, name, Some(sub)).is_some_and(|command| {
             self.context.commands.has_subcommands && command.at(self.context.version).is_some()
         });
         if is_subcommand {
-            return self.has(name, Some(sub));
+            return self.has_command_bit(name, Some(sub));
         }
-        self.has(name, None) || self.first_arguments.contains(&(name.to_owned(), sub.to_owned()))
+        self.has_command_bit(name, None)
+            || self.allowed_first_args.contains(&(name.to_owned(), sub.to_owned()))
     }
 
-    fn has(&self, name: &str, sub: Option<&str>) -> bool {
+    fn has_command_bit(&self, name: &str, sub: Option<&str>) -> bool {
         acl::command_index(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
     }
 
@@ -163,12 +164,13 @@ impl AclSelector {
 
     /// Whether no command is allowed, not even with a certain first argument.
     pub(crate) fn has_no_commands(&self) -> bool {
-        self.commands.is_empty() && self.first_arguments.is_empty()
+        self.commands.is_empty() && self.allowed_first_args.is_empty()
     }
 
     /// Whether both grant the same permissions, however their rules are written.
     pub(crate) fn is_equivalent(&self, other: &AclSelector) -> bool {
-        self.normalized_scope() == other.normalized_scope() && self.commands.is_same(&other.commands)
+        self.normalized_scope() == other.normalized_scope()
+            && self.commands.has_same_commands(&other.commands)
     }
 
     /// Whether this allows all commands of `other`, on the same keys and channels.
@@ -184,9 +186,9 @@ impl AclSelector {
         let whole = other.commands().filter(|command| {
             let (name, sub) =
                 command.name.split_once('|').map_or((command.name, None), |(n, s)| (n, Some(s)));
-            !self.has(name, sub)
+            !self.has_command_bit(name, sub)
         });
-        let arguments = other.first_arguments.difference(&self.first_arguments);
+        let arguments = other.allowed_first_args.difference(&self.allowed_first_args);
         whole
             .map(|command| command.name.to_owned())
             .chain(arguments.map(|(name, argument)| format!("{name}|{argument}")))
@@ -201,7 +203,7 @@ impl AclSelector {
         }
         let channels: BTreeSet<Vec<u8>> = self.channels.iter().cloned().collect();
         let channels = (self.all_channels, channels);
-        (self.all_keys, keys, channels, self.databases.clone(), self.first_arguments.clone())
+        (self.all_keys, keys, channels, self.databases.clone(), self.allowed_first_args.clone())
     }
 
     fn apply(&mut self, rule: &AclRule) {
@@ -216,14 +218,14 @@ impl AclSelector {
             AclRule::Channel(pattern) => self.channels.push(pattern.clone()),
             AclRule::AllCommands => {
                 self.commands.clone_from(&self.context.commands.all);
-                self.first_arguments.clear();
+                self.allowed_first_args.clear();
             }
             AclRule::NoCommands => {
                 self.commands = CommandSet::default();
-                self.first_arguments.clear();
+                self.allowed_first_args.clear();
             }
             AclRule::Category { allow, name } => self.set_category(name, *allow),
-            AclRule::Command { allow, name, sub: None } => self.set(name, *allow),
+            AclRule::Command { allow, name, sub: None } => self.set_command(name, *allow),
             AclRule::Command { allow, name, sub: Some(sub) } => self.set_subcommand(name, sub, *allow),
             AclRule::AllDatabases => self.databases = None,
             AclRule::ResetDatabases => self.databases = Some(BTreeSet::new()),
@@ -235,21 +237,21 @@ impl AclSelector {
 
     fn set_category(&mut self, name: &str, allow: bool) {
         let Some(set) = self.context.commands.categories.get(name) else { return };
-        self.commands.set_all(set, allow);
+        self.commands.insert_or_remove_all(set, allow);
         let catalog = self.context.catalog;
         let is_set =
             |name: &str| acl::command_index(catalog, name, None).is_some_and(|index| set.contains(index));
-        self.first_arguments.retain(|(command, _)| !is_set(command));
+        self.allowed_first_args.retain(|(command, _)| !is_set(command));
     }
 
     /// Allows or forbids a command with all of its subcommands, or a single subcommand by its full name.
-    fn set(&mut self, name: &str, allow: bool) {
+    fn set_command(&mut self, name: &str, allow: bool) {
         let AclContext { catalog, version, .. } = self.context;
         let (parent, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
         let Some(command) = acl::command(catalog, parent, sub) else { return };
         self.set_bit(parent, sub, allow);
         if sub.is_none() {
-            self.first_arguments.retain(|(other, _)| other != command.name);
+            self.allowed_first_args.retain(|(other, _)| other != command.name);
             if self.context.commands.has_subcommands {
                 for full in acl::subcommands(catalog, parent, version) {
                     self.set_bit(parent, full.name.split_once('|').map(|(_, sub)| sub), allow);
@@ -267,7 +269,7 @@ impl AclSelector {
             if !has_subcommands {
                 self.set_bit(name, None, false);
             }
-            self.first_arguments.insert((name.to_owned(), sub.to_owned()));
+            self.allowed_first_args.insert((name.to_owned(), sub.to_owned()));
         }
     }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::diagnostic::Diagnostic;
-use crate::servers::catalog::{Engine, Target, Version, VersionRange, acl, closest};
+use crate::servers::catalog::{Engine, Target, Version, VersionRange, acl, closest_names};
 use crate::servers::text::SyntaxErrorKind;
 
 /// Why a server rejects a rule.
@@ -22,7 +22,7 @@ pub enum AclRuleError {
     RemovedCommand { name: String },
     /// An ACL keyword that no version of this engine supports, such as Valkey's `db=` on Redis.
     #[error("this engine has no rule `{word}`")]
-    OtherEngine { word: &'static str },
+    UnsupportedByEngine { word: &'static str },
     /// No version has such a command or subcommand.
     #[error("no such {}: `{name}`", if name.contains('|') { "subcommand" } else { "command" })]
     UnknownCommand {
@@ -43,10 +43,10 @@ pub enum AclRuleError {
     AlreadyAllowed { name: String },
     /// A key pattern after all keys were allowed.
     #[error("a key pattern after all keys were allowed")]
-    KeysAfterAll,
+    PatternAfterAllKeys,
     /// A channel pattern after all channels were allowed.
     #[error("a channel pattern after all channels were allowed")]
-    ChannelsAfterAll {
+    PatternAfterAllChannels {
         /// Whether new users can use all channels.
         by_default: bool,
     },
@@ -57,7 +57,7 @@ pub enum AclRuleError {
 
 impl AclRuleError {
     /// The unknown command or category, with its kind.
-    pub(super) fn unknown(&self) -> Option<(&'static str, &str)> {
+    pub(super) fn unknown_kind_and_name(&self) -> Option<(&'static str, &str)> {
         match self {
             Self::UnknownCommand { name } => Some(("command", name)),
             Self::UnknownCategory { name } => Some(("category of commands", name)),
@@ -76,10 +76,10 @@ impl AclRuleError {
                     since.major, since.minor
                 )]
             }
-            Self::RemovedCommand { .. } | Self::OtherEngine { .. } => vec!["remove the rule".into()],
-            Self::UnknownCommand { name } => suggestion(&closest(name, commands(target))),
+            Self::RemovedCommand { .. } | Self::UnsupportedByEngine { .. } => vec!["remove the rule".into()],
+            Self::UnknownCommand { name } => suggestion(&closest_names(name, commands(target))),
             Self::UnknownCategory { name } => {
-                let similar = closest(name, categories(target).into_iter());
+                let similar = closest_names(name, categories(target).into_iter());
                 if similar.is_empty() {
                     vec![format!("categories are {}", categories(target).join(", "))]
                 } else {
@@ -94,18 +94,18 @@ impl AclRuleError {
             Self::AlreadyAllowed { name } => {
                 vec![format!("write `-{name}` before it, or remove the rule")]
             }
-            Self::KeysAfterAll => vec!["remove the pattern, or write `resetkeys` before it".into()],
-            Self::ChannelsAfterAll { .. } => vec!["write `resetchannels` before it".into()],
+            Self::PatternAfterAllKeys => vec!["remove the pattern, or write `resetkeys` before it".into()],
+            Self::PatternAfterAllChannels { .. } => vec!["write `resetchannels` before it".into()],
             Self::NoSuchPassword => vec!["remove the rule: users start without passwords".into()],
         }
     }
 
     pub(super) fn note(&self) -> Option<&'static str> {
         match self {
-            Self::ChannelsAfterAll { by_default: true } => {
+            Self::PatternAfterAllChannels { by_default: true } => {
                 Some("new users can use all channels here (`acl-pubsub-default allchannels`)")
             }
-            Self::KeysAfterAll => {
+            Self::PatternAfterAllKeys => {
                 Some("the server refuses to start, because the pattern would have no effect")
             }
             _ => None,
@@ -134,7 +134,7 @@ pub(super) fn add_syntax_help(
         }
         SyntaxErrorKind::AclUnknownRule => {
             let words = acl::rules(target).iter().filter(|rule| rule.arg.is_none());
-            let similar = closest(&lower, words.map(|rule| rule.text));
+            let similar = closest_names(&lower, words.map(|rule| rule.text));
             let diagnostic = diagnostic
                 .help("a rule is a word such as `on`, or begins with `~`, `&`, `+`, `-`, `+@`, `-@` or `#`");
             if similar.is_empty() { diagnostic } else { diagnostic.help(suggestion(&similar).join("")) }

@@ -1,16 +1,16 @@
 //! Reads and checks the rules of a declared user, and reports mistakes at the exact word.
 
 use super::problem::{add_syntax_help, product_version};
-use super::{UserInputs, channels_open, validate};
+use super::{UserInputs, allows_all_channels_by_default, validate};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
 use crate::model::lower::unverified_name;
 use crate::servers::catalog::Modules;
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, SpannedRule, read_rules};
-use crate::spec::{UserSpec, literal_secret};
+use crate::spec::{UserSpec, literal_secret_error};
 
 /// Returns the user's valid ACL rules in order, and reports each invalid one.
-pub(super) fn read(
+pub(super) fn parse_and_validate(
     inputs: &UserInputs<'_>,
     user: &Spanned<String>,
     spec: &UserSpec,
@@ -39,20 +39,23 @@ pub(super) fn read(
         let literal = matches!(rule.rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
         if literal {
             let noun = format!("a password of `{}`", user.value);
-            diagnostics.push(literal_secret(Spanned::new(noun.as_str(), source_map.spec_span(rule.span))));
+            diagnostics
+                .push(literal_secret_error(Spanned::new(noun.as_str(), source_map.spec_span(rule.span))));
         }
         !literal
     });
     let mut rejected = rejected_rules(inputs, &parsed_rules);
     // Modules have their own categories, and commands with a dot in their names.
     let has_modules = inputs.target.build.modules != Modules::NONE;
-    let may_be_from_module = |rejection: &validate::RejectedRule| match rejection.problem.unknown() {
-        Some(("command", name)) => name.contains('.'),
-        unknown => unknown.is_some(),
-    };
+    let may_be_from_module =
+        |rejection: &validate::RejectedRule| match rejection.problem.unknown_kind_and_name() {
+            Some(("command", name)) => name.contains('.'),
+            unknown => unknown.is_some(),
+        };
     rejected.retain(|rejection| !(has_modules && may_be_from_module(rejection)));
     rejected.retain(|rejection| {
-        let unverified = rejection.problem.unknown().filter(|_| inputs.target.is_unknown());
+        let unverified =
+            rejection.problem.unknown_kind_and_name().filter(|_| inputs.target.is_newer_than_catalog());
         diagnostics.extend(unverified.map(|(noun, name)| {
             unverified_name(
                 noun,
@@ -86,14 +89,18 @@ pub(super) fn read(
 
 /// The rules that the oldest or newest target version rejects.
 fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
-    let (target, all_channels_by_default) = (inputs.target, channels_open(inputs));
+    let (target, all_channels_by_default) = (inputs.target, allows_all_channels_by_default(inputs));
     let first = validate::validate_rules(rules, target, target.versions.first, all_channels_by_default);
-    if first.is_empty() { validate::validate_rules(rules, target, target.versions.last, all_channels_by_default) } else { first }
+    if first.is_empty() {
+        validate::validate_rules(rules, target, target.versions.last, all_channels_by_default)
+    } else {
+        first
+    }
 }
 
 fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
-    let inner = rule.inner.into_iter().map(|span| span.shifted(offset)).collect();
-    SpannedRule { rule: rule.rule, span: rule.span.shifted(offset), inner }
+    let inner = rule.selector_rule_spans.into_iter().map(|span| span.shifted(offset)).collect();
+    SpannedRule { rule: rule.rule, span: rule.span.shifted(offset), selector_rule_spans: inner }
 }
 
 /// Maps offsets in a user's concatenated rule strings back to spans in the spec.

@@ -33,14 +33,14 @@ fn lower(
     let inputs = UserInputs {
         samples_keys: false,
         keyspaces: &[],
-        declared: &record.users,
+        declared_users: &record.users,
         replication: login.as_ref(),
-        sentinel: sentinel.as_ref(),
+        sentinel_auth: sentinel.as_ref(),
         target: &target,
         observer: observer.as_ref(),
         in_cluster: false,
         requirepass: None,
-        channels_open: None,
+        all_channels_by_default: None,
         deployment: "d",
         sources: &sources,
     };

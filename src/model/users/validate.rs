@@ -32,7 +32,8 @@ pub fn validate_rules(
     let catalog = catalog.into();
     let validates_subcommands =
         acl::behaviour(catalog, version).is_some_and(|b| b.subcommands == SubcommandRules::KnownOnly);
-    let dialect = AclDialect { catalog, version, channels_open, validates_subcommands };
+    let dialect =
+        AclDialect { catalog, version, all_channels_by_default: channels_open, validates_subcommands };
     let mut root = SelectorState::new(&dialect);
     let mut passwords = BTreeSet::new();
     let mut rejected = Vec::new();
@@ -42,7 +43,7 @@ pub fn validate_rules(
                 Err(problem) => Err(problem),
                 Ok(()) => {
                     let mut selector = SelectorState::new(&dialect);
-                    for (inner, &span) in inner.iter().zip(&rule.inner) {
+                    for (inner, &span) in inner.iter().zip(&rule.selector_rule_spans) {
                         if let Err(problem) = selector.apply(&dialect, inner) {
                             rejected.push(RejectedRule { span, problem });
                         }
@@ -103,7 +104,7 @@ pub(crate) fn password_hash(password: &[u8]) -> String {
 struct AclDialect {
     catalog: Catalog,
     version: Version,
-    channels_open: bool,
+    all_channels_by_default: bool,
     validates_subcommands: bool,
 }
 
@@ -113,11 +114,11 @@ impl AclDialect {
         match acl::rules(self.catalog).iter().find(|rule| rule.text == word) {
             Some(rule) if rule.since <= self.version => Ok(()),
             Some(rule) => Err(AclRuleError::NeedsNewerVersion { what: word.to_owned(), since: rule.since }),
-            None => Err(AclRuleError::OtherEngine { word }),
+            None => Err(AclRuleError::UnsupportedByEngine { word }),
         }
     }
 
-    fn command(&self, name: &str, sub: Option<&str>) -> Result<(), AclRuleError> {
+    fn check_command(&self, name: &str, sub: Option<&str>) -> Result<(), AclRuleError> {
         let Some(command) = acl::command(self.catalog, name, sub) else {
             return Err(AclRuleError::UnknownCommand { name: full_name(name, sub) });
         };
@@ -133,7 +134,7 @@ impl AclDialect {
 
     /// Whether `+command|arg` is rejected once the whole command is allowed. Only 6.0 does that (EBUSY, acl.c of
     /// 6.0.20), so other versions need not track the allowed commands.
-    fn checks_allowed_commands(&self) -> bool {
+    fn rejects_redundant_first_arg(&self) -> bool {
         self.version < Version::new(6, 2, 0)
     }
 
@@ -141,7 +142,7 @@ impl AclDialect {
         acl::subcommands(self.catalog, name, self.version).next().is_some()
     }
 
-    fn in_category<'c>(&'c self, category: &'c str) -> impl Iterator<Item = &'static str> + 'c {
+    fn commands_in_category<'c>(&'c self, category: &'c str) -> impl Iterator<Item = &'static str> + 'c {
         let has_category = move |command: &&acl::CatalogCommand| {
             command.at(self.version).is_some_and(|facts| facts.categories.contains(&category))
         };
@@ -191,7 +192,7 @@ impl SelectorState {
     fn new(dialect: &AclDialect) -> Self {
         SelectorState {
             all_keys: false,
-            all_channels: dialect.channels_open,
+            all_channels: dialect.all_channels_by_default,
             commands: AllowedCommands::Only(BTreeSet::new()),
         }
     }
@@ -219,16 +220,20 @@ impl SelectorState {
                     _ => "%W~",
                 })?;
                 if self.all_keys {
-                    return Err(AclRuleError::KeysAfterAll);
+                    return Err(AclRuleError::PatternAfterAllKeys);
                 }
             }
             AclRule::Channel(_) => {
                 dialect.check_keyword("&")?;
                 if self.all_channels {
-                    return Err(AclRuleError::ChannelsAfterAll { by_default: dialect.channels_open });
+                    return Err(AclRuleError::PatternAfterAllChannels {
+                        by_default: dialect.all_channels_by_default,
+                    });
                 }
             }
-            AclRule::Command { allow, name, sub } => self.command(dialect, *allow, name, sub.as_deref())?,
+            AclRule::Command { allow, name, sub } => {
+                self.apply_command_rule(dialect, *allow, name, sub.as_deref())?;
+            }
             AclRule::Category { allow, name } => {
                 match acl::category(dialect.catalog, name) {
                     None => return Err(AclRuleError::UnknownCategory { name: name.clone() }),
@@ -240,8 +245,8 @@ impl SelectorState {
                     }
                     Some(_) => {}
                 }
-                if dialect.checks_allowed_commands() {
-                    for command in dialect.in_category(name) {
+                if dialect.rejects_redundant_first_arg() {
+                    for command in dialect.commands_in_category(name) {
                         self.commands.set(command, *allow);
                     }
                 }
@@ -258,14 +263,14 @@ impl SelectorState {
         Ok(())
     }
 
-    fn command(
+    fn apply_command_rule(
         &mut self,
         dialect: &AclDialect,
         allow: bool,
         name: &str,
         sub: Option<&str>,
     ) -> Result<(), AclRuleError> {
-        dialect.command(name, None)?;
+        dialect.check_command(name, None)?;
         let Some(sub) = sub else {
             self.commands.set(name, allow);
             return Ok(());
@@ -274,7 +279,7 @@ impl SelectorState {
             if !allow {
                 return Err(AclRuleError::CannotForbidArgument { name: name.to_owned() });
             }
-            if dialect.checks_allowed_commands() && self.commands.has(name) {
+            if dialect.rejects_redundant_first_arg() && self.commands.has(name) {
                 return Err(AclRuleError::AlreadyAllowed { name: name.to_owned() });
             }
             self.commands.set(name, false);
@@ -284,7 +289,7 @@ impl SelectorState {
             return Err(AclRuleError::UnknownCommand { name: full_name(name, Some(sub)) });
         }
         if dialect.has_subcommands(name) {
-            return dialect.command(name, Some(sub));
+            return dialect.check_command(name, Some(sub));
         }
         if allow { Ok(()) } else { Err(AclRuleError::CannotForbidArgument { name: name.to_owned() }) }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use toml_edit::{DocumentMut, Item, Key, Value};
 
 use crate::spec::raw::{RawTable, RawValue};
-use crate::spec::{MemcachedSpec, RedisSpec, SentinelsSpec, Spec, WatchSpec};
+use crate::spec::{MemcachedSpec, MonitorSpec, RedisSpec, SentinelsSpec, Spec};
 
 /// A table that would make a longer line becomes a section.
 const MAX_INLINE_WIDTH: usize = 100;
@@ -74,7 +74,7 @@ fn sorted_entries<'t>(path: &[&str], table: &'t RawTable) -> Vec<(&'t str, &'t R
     let fields = match path {
         [] => Spec::RECORD.fields,
         ["redis" | "valkey", _] => RedisSpec::RECORD.fields,
-        ["redis" | "valkey", _, "sentinel"] => WatchSpec::RECORD.fields,
+        ["redis" | "valkey", _, "sentinel"] => MonitorSpec::RECORD.fields,
         ["sentinels", _] => SentinelsSpec::RECORD.fields,
         ["memcached", _] => MemcachedSpec::RECORD.fields,
         _ => &[],

@@ -56,12 +56,12 @@ impl LineOutcome {
 /// Classifies lines by the spans that ended up in the spec, in secrets or in errors.
 pub(super) struct LineClassifier<'a> {
     pub(super) servers: &'a [ServerFiles],
-    pub(super) used: BTreeSet<Span>,
-    pub(super) secrets: &'a [Span],
+    pub(super) used_spans: BTreeSet<Span>,
+    pub(super) secret_spans: &'a [Span],
     /// The errors in the files.
     pub(super) errors: Vec<(&'static Rule, Span)>,
     /// What was removed from the spec because of an error.
-    pub(super) removed: Vec<Span>,
+    pub(super) removed_spans: Vec<Span>,
 }
 
 impl LineClassifier<'_> {
@@ -76,7 +76,9 @@ impl LineClassifier<'_> {
             let is_replaced =
                 || lines[index + 1..].iter().any(|(_, later)| directive_name(later) == directive_name(line));
             let outcome = match self.outcome(files.kind, *source, line) {
-                LineOutcome::Redundant if !line.is("sentinel") && is_replaced() => LineOutcome::Replaced,
+                LineOutcome::Redundant if !line.has_name("sentinel") && is_replaced() => {
+                    LineOutcome::Replaced
+                }
                 outcome => outcome,
             };
             // A single unknown word may be a password that slipped onto its own line.
@@ -110,9 +112,9 @@ impl LineClassifier<'_> {
 
     fn outcome(&self, kind: ConfigKind, source: SourceId, line: &ConfDirective) -> LineOutcome {
         let within = |span: &Span| is_within(*span, source, line);
-        let (name, is_used) = (directive_name(line), self.used.iter().any(within));
+        let (name, is_used) = (directive_name(line), self.used_spans.iter().any(within));
         let error = self.errors.iter().find(|(_, span)| within(span)).map(|(rule, _)| *rule);
-        let is_removed = self.removed.iter().any(within);
+        let is_removed = self.removed_spans.iter().any(within);
         match (error.filter(|_| is_removed || !is_used), name.strip_prefix("sentinel ")) {
             (Some(rule), _)
                 if [builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE].contains(&rule) =>
@@ -120,7 +122,7 @@ impl LineClassifier<'_> {
                 LineOutcome::Unknown
             }
             (error, _) if error.is_some() || is_removed => LineOutcome::Rejected,
-            _ if self.secrets.iter().any(within) => LineOutcome::Secret,
+            _ if self.secret_spans.iter().any(within) => LineOutcome::Secret,
             _ if is_used => LineOutcome::Used,
             (_, Some(subcommand))
                 if subcommand.starts_with("known-")
@@ -142,7 +144,7 @@ impl LineClassifier<'_> {
         let words = |line: &ConfDirective| line.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>();
         let mut duplicates =
             self.servers.iter().flat_map(ServerFiles::lines).filter(|(_, other)| words(other) == words(line));
-        duplicates.any(|(source, other)| self.used.iter().any(|span| is_within(*span, source, other)))
+        duplicates.any(|(source, other)| self.used_spans.iter().any(|span| is_within(*span, source, other)))
     }
 }
 
@@ -155,10 +157,10 @@ fn is_within(span: Span, source: SourceId, line: &ConfDirective) -> bool {
 
 /// The directive name, without an attached `=value`. memcached options keep their case.
 fn directive_name(line: &ConfDirective) -> String {
-    let name = match line.args.first().filter(|_| line.is("sentinel")) {
-        Some(subcommand) => format!("sentinel {}", subcommand.lossy().to_lowercase()),
-        None if line.name.value.starts_with(b"-") => line.name.lossy().into_owned(),
-        None => line.key().into_owned(),
+    let name = match line.args.first().filter(|_| line.has_name("sentinel")) {
+        Some(subcommand) => format!("sentinel {}", subcommand.to_string_lossy().to_lowercase()),
+        None if line.name.value.starts_with(b"-") => line.name.to_string_lossy().into_owned(),
+        None => line.lowercase_name().into_owned(),
     };
     name.chars().take_while(|c| c.is_ascii_alphanumeric() || " -_.".contains(*c)).collect()
 }

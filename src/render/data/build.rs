@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::model::{
-    Deployment, Host, HostId, Memcached, Model, Node, NodeId, SentinelSet, Setting, SettingValue, Topology,
-    Watch,
+    Deployment, Host, HostId, Memcached, Model, Monitor, Node, NodeId, SentinelSet, Setting, SettingValue,
+    Topology,
 };
 use crate::servers::catalog::Engine;
 use crate::spec::ArtifactEngine;
@@ -15,7 +15,7 @@ use super::{DeploymentData, HostData, NodeData, SharedValue, TlsData, WatchData}
 
 /// The template data of all deployments and Sentinel sets.
 #[derive(Debug, Default)]
-pub(in crate::render) struct Architecture {
+pub(in crate::render) struct FleetData {
     /// The deployments of Redis, Valkey and memcached, by name.
     pub(in crate::render) deployments: Vec<GroupData>,
     /// The sentinel sets, by name.
@@ -33,7 +33,7 @@ pub(in crate::render) struct GroupData {
     pub(in crate::render) nodes: Vec<(NodeId, SharedValue<NodeData>)>,
 }
 
-impl Architecture {
+impl FleetData {
     /// `is_selected` filters deployments and Sentinel sets by their directory.
     pub(in crate::render) fn new(model: &Model, is_selected: impl Fn(&str) -> bool) -> Self {
         let redis =
@@ -43,10 +43,10 @@ impl Architecture {
         let sets = model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set)));
         let mut deployments: Vec<GroupData> = redis.chain(memcached).collect();
         deployments.sort_by(|a, b| a.name.cmp(&b.name));
-        Architecture { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
+        FleetData { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
     }
 
-    pub(in crate::render) fn all(&self) -> impl Iterator<Item = &GroupData> {
+    pub(in crate::render) fn groups(&self) -> impl Iterator<Item = &GroupData> {
         self.deployments.iter().chain(&self.sentinels)
     }
 }
@@ -91,7 +91,7 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
             _ => 0,
         },
         watches: match &deployment.topology {
-            Topology::Sentinel { watch, .. } => vec![watch_data(deployment, watch)],
+            Topology::Sentinel { monitor, .. } => vec![monitor_data(deployment, monitor)],
             _ => Vec::new(),
         },
         users: deployment.users.iter().map(|user| user.name.value.clone()).collect(),
@@ -120,12 +120,12 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
     group_data(kind, record, nodes)
 }
 
-fn watch_data(deployment: &Deployment, watch: &Watch) -> WatchData {
+fn monitor_data(deployment: &Deployment, monitor: &Monitor) -> WatchData {
     WatchData {
-        set: watch.set.value.clone(),
+        set: monitor.sentinel_set.value.clone(),
         deployment: deployment.name.value.clone(),
-        master_name: watch.master_name.clone(),
-        quorum: watch.quorum.value,
+        master_name: monitor.master_name.clone(),
+        quorum: monitor.quorum.value,
     }
 }
 
@@ -174,7 +174,7 @@ fn fill_settings<'s>(
 
 fn fill_setting(node: &mut NodeData, setting: &Setting, version: crate::servers::catalog::Version) {
     let printed = |value: &crate::servers::value::Value| match setting.directive {
-        Some(directive) => value.printed(directive, version),
+        Some(directive) => value.to_config_get(directive, version),
         None => value.to_string().into_bytes(),
     };
     let text = match &setting.value {
@@ -222,8 +222,8 @@ fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
 
 fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
     let watches = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
-        Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => {
-            Some(watch_data(deployment, watch))
+        Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value => {
+            Some(monitor_data(deployment, monitor))
         }
         _ => None,
     });
@@ -242,7 +242,7 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
     };
     let nodes = set.nodes.iter().map(|node| {
         let mut data = server_node(model, &record, node);
-        for setting in set.settings(node).chain(set.globals(node)) {
+        for setting in set.settings(node).chain(set.global_directives_for(node)) {
             fill_setting(&mut data, setting, set.target.versions.last);
         }
         data.data_dir = data.settings.get("dir").cloned();

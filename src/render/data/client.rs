@@ -1,6 +1,6 @@
 //! The template data for clients.
 
-use super::{FORMAT, record};
+use super::{FORMAT_VERSION, record};
 use crate::diagnostic::Spanned;
 use crate::model::{self, AnyNode, Application, Grant, Model, Setting, Topology, identifier};
 use crate::spec::{KeyPart, KeyTemplate, SecretRef};
@@ -121,7 +121,7 @@ impl PerUser {
     /// The data of each user with keyspaces.
     pub(in crate::render) fn all(model: &Model) -> impl Iterator<Item = PerUser> {
         model.applications().into_iter().map(|(user, applications)| PerUser {
-            format: FORMAT,
+            format: FORMAT_VERSION,
             spec: model.name.clone(),
             user: user.to_owned(),
             connections: applications.iter().map(|application| connection(model, application)).collect(),
@@ -133,11 +133,13 @@ fn connection(
     model: &Model,
     Application { deployment, user, spec, grants }: &Application<'_>,
 ) -> ConnectionData {
-    let watch = if let Topology::Sentinel { watch, .. } = &deployment.topology { Some(watch) } else { None };
-    let set = watch.and_then(|watch| model.sentinels.iter().find(|set| set.name.value == watch.set.value));
+    let monitor =
+        if let Topology::Sentinel { monitor, .. } = &deployment.topology { Some(monitor) } else { None };
+    let set = monitor
+        .and_then(|monitor| model.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value));
     let sentinels = set.map(|set| {
         let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::Sentinel(set, node)).collect();
-        endpoint(model, &nodes, set.shared.get("requirepass").and_then(Setting::secret))
+        endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret))
     });
     let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
     nodes.rotate_left(deployment.topology.primary_and_shard(0).0);
@@ -156,7 +158,7 @@ fn connection(
             user.plain_password().or(user.passwords.first().and(Some(&fallback))),
         ),
         sentinels,
-        master_name: watch.map(|watch| watch.master_name.clone()),
+        master_name: monitor.map(|monitor| monitor.master_name.clone()),
         pool_size: spec.effective_pool_size(),
         keyspaces: grants.iter().map(keyspace).collect(),
         tags,
@@ -179,7 +181,7 @@ fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) 
     }
 }
 
-fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> KeyspaceData {
+fn keyspace(Grant { keyspace, can_write: writes, .. }: &Grant<'_>) -> KeyspaceData {
     KeyspaceData {
         name: identifier(&keyspace.name),
         key: parts(&keyspace.key).collect(),
@@ -195,7 +197,8 @@ fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> KeyspaceData {
 
 fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
     let has_tag = |keyspace: &&model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
-    let written = || grants.iter().filter(|grant| grant.writes).map(|grant| grant.keyspace).filter(has_tag);
+    let written =
+        || grants.iter().filter(|grant| grant.can_write).map(|grant| grant.keyspace).filter(has_tag);
     let ttls = model.keyspaces.iter().filter(has_tag).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
     TagData {
         name: tag.name.clone(),

@@ -8,7 +8,7 @@ mod client;
 mod declare;
 mod records;
 
-pub(super) use build::{Architecture, GroupData, artifact_engine};
+pub(super) use build::{FleetData, GroupData, artifact_engine};
 pub(super) use client::PerUser;
 pub(crate) use declare::FieldDoc;
 pub use declare::RecordDoc;
@@ -18,7 +18,7 @@ pub(super) use records::{
 };
 
 /// The version of the template data.
-pub(super) const FORMAT: u32 = 1;
+pub(super) const FORMAT_VERSION: u32 = 1;
 
 /// All records, in the order of the documentation.
 pub const RECORDS: &[RecordDoc] = &[

@@ -35,7 +35,7 @@ pub(super) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
     environment.set_fuel(Some(FUEL));
     environment.set_recursion_limit(RECURSION_LIMIT);
     environment.set_debug(true);
-    forbidden::guard(&mut environment);
+    forbidden::install_runtime_checks(&mut environment);
     Ok(environment)
 }
 
@@ -87,11 +87,11 @@ fn check_files<'m>(
     for file in &dir.files {
         let file_uses = TemplateUses::read(file, environment.syntax());
         diagnostics.extend(forbidden::diagnostics(&file_uses));
-        diagnostics.extend(file_uses.empty_cycles.iter().map(|span| {
+        diagnostics.extend(file_uses.empty_cycle_calls.iter().map(|span| {
             Diagnostic::new(builtin::INVALID_TEMPLATE, *span, "`loop.cycle` needs at least one value")
                 .help("list the values, as in `loop.cycle(\"odd\", \"even\")`")
         }));
-        if let Some(span) = file_uses.too_long {
+        if let Some(span) = file_uses.limit_exceeded_at {
             let title = format!(
                 "template is too complex: the limits are {MAX_TOKENS_PER_TAG} tokens per tag and {MAX_ELIF} `elif` per file"
             );
@@ -143,7 +143,7 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
     let mut computed = false;
     while let Some(name) = queue.pop() {
         let Some(file_uses) = uses.get(name).filter(|_| used.insert(name)) else { continue };
-        computed |= file_uses.computes_names;
+        computed |= file_uses.has_dynamic_includes;
         queue.extend(&file_uses.templates);
     }
     let mut diagnostics = Vec::new();
@@ -171,11 +171,11 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
 
 /// Artifacts that match no deployment.
 fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
-    use crate::render::artifacts::servers;
+    use crate::render::artifacts::engines_and_names;
 
-    let all = servers(model);
+    let all = engines_and_names(model);
     let unused = model.templates.artifacts.iter().filter(|artifact| {
-        artifact.per != crate::spec::ArtifactScope::Architecture
+        artifact.scope != crate::spec::ArtifactScope::Architecture
             && !all.iter().any(|(kind, name)| artifact.applies_to(*kind, name))
     });
     let diagnostic = |artifact: &crate::model::CustomArtifact| {

@@ -8,7 +8,7 @@ use minijinja::{Error, ErrorKind, Value};
 use crate::diagnostic::{Diagnostic, Sources, Span, builtin, closest_match};
 use crate::spec::{TemplateDir, TemplateFile, secrets};
 
-use super::forbidden::{is_forbidden_use, is_none, with_escaping_help};
+use super::forbidden::{is_forbidden_use, is_printed_none_error, with_escaping_help};
 
 /// Limits the "included here" labels, of which recursion would produce dozens.
 const MAX_INCLUDE_LABELS: usize = 3;
@@ -83,13 +83,13 @@ fn describe(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>
             .help("templates use Jinja syntax");
     }
     if !is_forbidden_use(detail) && secrets::mentions_secret(&file.text) {
-        let reason = if is_none(detail) { detail.to_owned() } else { cause.kind().to_string() };
+        let reason = if is_printed_none_error(detail) { detail.to_owned() } else { cause.kind().to_string() };
         return new(format!("cannot render `{name}`: {reason}"))
             .note("details are hidden, because the template mentions a secret");
     }
     match cause.kind() {
         _ if is_forbidden_use(detail) => with_escaping_help(new(detail.to_owned())),
-        ErrorKind::UndefinedError => undefined(file, span, detail, data),
+        ErrorKind::UndefinedError => undefined_variable_diagnostic(file, span, detail, data),
         ErrorKind::OutOfFuel => new(format!("`{name}` exceeds the limit of instructions"))
             .help("look for very long or nested loops"),
         ErrorKind::TemplateNotFound => {
@@ -102,7 +102,7 @@ fn describe(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>
         }
         _ if detail.contains("recursion limit") => new(format!("`{name}` exceeds the recursion limit"))
             .help("look for templates that include each other, or a macro that calls itself"),
-        _ if is_none(detail) => {
+        _ if is_printed_none_error(detail) => {
             let expression = file.text.get(span.range()).unwrap_or_default();
             new(format!("`{name}` prints `{expression}`, which is none")).help(format!(
                 "test it with `{{% if {expression} %}}`, or add a fallback: `{{{{ {expression} or \"-\" }}}}`"
@@ -117,12 +117,17 @@ fn detail_or_kind(error: &Error) -> String {
 }
 
 /// Reports an undefined variable or field.
-fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>) -> Diagnostic {
+fn undefined_variable_diagnostic(
+    file: &TemplateFile,
+    span: Span,
+    detail: &str,
+    data: Option<&Value>,
+) -> Diagnostic {
     let expression = file.text.get(span.range()).unwrap_or_default();
     let what = if expression.is_empty() { "something".to_owned() } else { format!("`{expression}`") };
     let title = format!("{what} is undefined in `{}`", file.name);
     let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
-    let Some((word, known)) = data.and_then(|data| first_unknown(expression, data)) else {
+    let Some((word, known)) = data.and_then(|data| first_undefined_segment(expression, data)) else {
         return diagnostic
             .help("docs/templates.md lists all variables; test optional ones with `is defined`");
     };
@@ -141,7 +146,7 @@ fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>
 }
 
 /// The first undefined part of `a.b.c`, and the names that are defined at that level.
-fn first_unknown<'w>(expression: &'w str, data: &Value) -> Option<(&'w str, Vec<String>)> {
+fn first_undefined_segment<'w>(expression: &'w str, data: &Value) -> Option<(&'w str, Vec<String>)> {
     let mut current = data.clone();
     for word in expression.split('.').map(str::trim) {
         let next = current.get_attr(word).ok()?;

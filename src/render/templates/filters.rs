@@ -5,7 +5,7 @@
 use minijinja::value::{Value, ValueKind};
 use minijinja::{Environment, Error, ErrorKind};
 
-use crate::escape::{self, one_line};
+use crate::escape::{self, comment_text};
 use crate::servers::text::conf::quote_conf;
 use crate::servers::text::shell::quote;
 use crate::servers::text::systemd::quote_exec;
@@ -64,7 +64,7 @@ pub const FILTERS: &[QuotingFilter] = &[
         name: "one_line",
         about: "A single line for comments, with control characters escaped.",
         run: |value| {
-            quote_scalar("one_line", value, |text| Ok::<_, std::convert::Infallible>(one_line(text)))
+            quote_scalar("one_line", value, |text| Ok::<_, std::convert::Infallible>(comment_text(text)))
         },
     },
 ];

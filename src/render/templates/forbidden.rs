@@ -34,7 +34,7 @@ pub(super) fn with_escaping_help(diagnostic: Diagnostic) -> Diagnostic {
 }
 
 /// Makes forbidden uses fail during rendering.
-pub(super) fn guard(environment: &mut Environment<'_>) {
+pub(super) fn install_runtime_checks(environment: &mut Environment<'_>) {
     for name in HTML_FILTERS {
         let fail = move |_: &Value| Err::<Value, _>(error(&format!("the filter `{name}`")));
         environment.add_filter(name, fail);
@@ -48,13 +48,13 @@ pub(super) fn guard(environment: &mut Environment<'_>) {
     });
 }
 
-/// Identifies the errors of [`guard`] about escaping.
+/// Identifies the errors of [`install_runtime_checks`] about escaping.
 const FORBIDDEN_PREFIX: &str = "templates cannot use ";
 
-/// Identifies the error of [`guard`] about `none`.
+/// Identifies the error of [`install_runtime_checks`] about `none`.
 const NONE_MESSAGE: &str = "cannot print none";
 
-pub(super) fn is_none(detail: &str) -> bool {
+pub(super) fn is_printed_none_error(detail: &str) -> bool {
     detail == NONE_MESSAGE
 }
 

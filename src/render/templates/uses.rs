@@ -19,11 +19,11 @@ pub(super) struct TemplateUses<'t> {
     /// The templates that it includes, extends or imports.
     pub(super) templates: Vec<&'t str>,
     /// Whether it includes, extends or imports a template whose name is only known at render time.
-    pub(super) computes_names: bool,
+    pub(super) has_dynamic_includes: bool,
     /// Calls of `loop.cycle` that may have no arguments, on which minijinja 3.1 panics.
-    pub(super) empty_cycles: Vec<Span>,
+    pub(super) empty_cycle_calls: Vec<Span>,
     /// Where the template exceeds `MAX_TOKENS_PER_TAG` or `MAX_ELIF`. Such a template must not be compiled.
-    pub(super) too_long: Option<Span>,
+    pub(super) limit_exceeded_at: Option<Span>,
 }
 
 impl<'t> TemplateUses<'t> {
@@ -40,7 +40,7 @@ impl<'t> TemplateUses<'t> {
             matches!(token, Token::TemplateData(_) | Token::BlockEnd | Token::VariableEnd)
         }) {
             if tag.len() > MAX_TOKENS_PER_TAG {
-                uses.too_long.get_or_insert(tag[0].1);
+                uses.limit_exceeded_at.get_or_insert(tag[0].1);
             }
             for pair in tag.windows(2) {
                 if let [(Token::Pipe, _), (Token::Ident(name), span)] = pair {
@@ -52,7 +52,7 @@ impl<'t> TemplateUses<'t> {
                     call
                     && matches!(next, Token::ParenClose | Token::Mul | Token::Pow)
                 {
-                    uses.empty_cycles.push(*span);
+                    uses.empty_cycle_calls.push(*span);
                 }
             }
             if let [(Token::BlockStart, _), (Token::Ident(keyword), span), arguments @ ..] = tag {
@@ -67,12 +67,12 @@ impl<'t> TemplateUses<'t> {
             }
         }
         let excess_elif = uses.tags.iter().filter(|tag| tag.value == "elif").nth(MAX_ELIF);
-        uses.too_long = uses.too_long.or(excess_elif.map(|tag| tag.span));
+        uses.limit_exceeded_at = uses.limit_exceeded_at.or(excess_elif.map(|tag| tag.span));
         uses
     }
 
     fn add_templates(&mut self, arguments: &[(Token<'t>, Span)]) {
-        self.computes_names |= !matches!(
+        self.has_dynamic_includes |= !matches!(
             arguments,
             [(Token::Str(_), _)]
                 | [(Token::Str(_), _), (Token::Ident(_), _), ..]
@@ -105,7 +105,7 @@ mod tests {
             let found: Vec<&str> = uses.filters.iter().map(|filter| &text[filter.span.range()]).collect();
             assert_eq!(found.join(" "), filters, "{text}");
             assert_eq!(uses.templates.join(" "), templates, "{text}");
-            assert_eq!(uses.computes_names, computes_names, "{text}");
+            assert_eq!(uses.has_dynamic_includes, computes_names, "{text}");
         }
     }
 }

@@ -22,11 +22,11 @@ pub struct OutputComparison<'a> {
     /// Files that are no longer rendered. Writing removes them.
     pub obsolete: BTreeSet<String>,
     /// Files that are no longer rendered, but were edited by hand. Writing keeps them.
-    pub abandoned: Vec<String>,
+    pub obsolete_but_edited: Vec<String>,
     /// The directories of files that are no longer rendered, even if an interrupted run has removed the files.
     pub(super) obsolete_dirs: BTreeSet<String>,
     /// Whether the manifest is missing or has different content.
-    pub new_manifest: bool,
+    pub manifest_changed: bool,
     pub version_changes: Vec<VersionChange>,
 }
 
@@ -66,7 +66,7 @@ pub struct VersionChange {
 
 impl OutputComparison<'_> {
     /// The paths of the existing files that writing overwrites, limited to those whose current content has this origin.
-    pub(crate) fn overwritten(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
+    pub(crate) fn overwritten_paths(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
         self.changed
             .iter()
             .filter(move |file| file.old.as_ref().is_some_and(|old| old.origin == origin))
@@ -75,10 +75,12 @@ impl OutputComparison<'_> {
 
     /// Whether nothing is left at `path` after removing the obsolete files. This lets a file become a directory, and
     /// the reverse.
-    fn frees(&self, dir: &OutputDir, path: &str) -> bool {
+    fn is_vacant_after_cleanup(&self, dir: &OutputDir, path: &str) -> bool {
         self.obsolete.contains(path)
             || (self.obsolete_dirs.contains(path)
-                && dir.list(path).is_ok_and(|entries| entries.iter().all(|entry| self.frees(dir, entry))))
+                && dir.list(path).is_ok_and(|entries| {
+                    entries.iter().all(|entry| self.is_vacant_after_cleanup(dir, entry))
+                }))
     }
 }
 
@@ -92,7 +94,7 @@ pub fn compare<'a>(
         return compare_dir(&dir, model, files);
     }
     let changed = files.iter().filter(|file| file.path != MANIFEST).map(|new| ChangedFile { old: None, new });
-    Ok(OutputComparison { changed: changed.collect(), new_manifest: true, ..OutputComparison::default() })
+    Ok(OutputComparison { changed: changed.collect(), manifest_changed: true, ..OutputComparison::default() })
 }
 
 pub(super) fn compare_dir<'a>(
@@ -112,7 +114,7 @@ pub(super) fn compare_dir<'a>(
                 comparison.obsolete.insert(path.to_owned());
             }
             Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
-                comparison.abandoned.push(path.to_owned());
+                comparison.obsolete_but_edited.push(path.to_owned());
             }
             Err(error) => return Err(error),
         }
@@ -120,14 +122,16 @@ pub(super) fn compare_dir<'a>(
 
     for new in files {
         let old = match dir.read(&new.path) {
-            Err(OutputError::WrongFileType { .. }) if comparison.frees(dir, dir.first_non_dir(&new.path)) => {
+            Err(OutputError::WrongFileType { .. })
+                if comparison.is_vacant_after_cleanup(dir, dir.first_non_dir(&new.path)) =>
+            {
                 None
             }
             old => old?,
         };
         match old {
             old if new.path == MANIFEST => {
-                comparison.new_manifest = old.is_none_or(|(bytes, _)| bytes != new.bytes);
+                comparison.manifest_changed = old.is_none_or(|(bytes, _)| bytes != new.bytes);
             }
             Some((bytes, mode)) if bytes != new.bytes => {
                 let origin = previous.origin(&new.path, &bytes);

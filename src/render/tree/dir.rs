@@ -22,7 +22,7 @@ impl OutputDir {
     /// Returns `None` if it does not exist. `path` itself may be a symlink, because the user chose it.
     pub(super) fn open(path: &Path) -> Result<Option<Self>, OutputError> {
         let io_error = |cause| OutputError::Io { action: "read", path: path.to_owned(), cause };
-        let found = match optional(fs::metadata(path)).map_err(io_error)? {
+        let found = match none_if_not_found(fs::metadata(path)).map_err(io_error)? {
             Some(metadata) if metadata.is_dir() => {
                 // `Dir::open_ambient_dir` uses O_PATH, and such a descriptor cannot be locked.
                 let handle = Dir::from_std_file(File::open(path).map_err(io_error)?);
@@ -40,7 +40,8 @@ impl OutputDir {
         for (path, expected) in
             parents(path).map(|parent| (parent, FileType::dir())).chain([(path, expected)])
         {
-            let metadata = optional(self.handle.symlink_metadata(path)).map_err(self.error("read", path))?;
+            let metadata = none_if_not_found(self.handle.symlink_metadata(path))
+                .map_err(self.io_error_context("read", path))?;
             let Some(metadata) = metadata else { return Ok(false) };
             if metadata.file_type() != expected {
                 let (found, expected) = (describe(metadata.file_type()), describe(expected));
@@ -72,7 +73,7 @@ impl OutputDir {
             file.read_to_end(&mut bytes)?;
             Ok((bytes.into(), file.metadata()?.mode() & 0o7777))
         });
-        optional(content).map_err(self.error("read", path))
+        none_if_not_found(content).map_err(self.io_error_context("read", path))
     }
 
     /// The sorted paths of a directory's entries; empty if it does not exist.
@@ -84,19 +85,23 @@ impl OutputDir {
             entries.map(|entry| Ok(format!("{path}/{}", entry?.file_name().display()))).collect()
         });
         let mut entries: Vec<String> =
-            optional(entries).map_err(self.error("read", path))?.unwrap_or_default();
+            none_if_not_found(entries).map_err(self.io_error_context("read", path))?.unwrap_or_default();
         entries.sort();
         Ok(entries)
     }
 
     /// Adds context to an I/O error, for `map_err`.
-    pub(super) fn error(&self, action: &'static str, path: &str) -> impl FnOnce(io::Error) -> OutputError {
+    pub(super) fn io_error_context(
+        &self,
+        action: &'static str,
+        path: &str,
+    ) -> impl FnOnce(io::Error) -> OutputError {
         move |cause| OutputError::Io { action, path: self.path.join(path), cause }
     }
 }
 
 /// Turns "not found" into `None`.
-pub(super) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(super) fn none_if_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some),

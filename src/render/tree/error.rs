@@ -4,7 +4,7 @@ use std::path::PathBuf;
 /// Why an output directory could not be read or written. The second line of a message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum OutputError {
-    #[error("cannot {action} {path}: {}", crate::diagnostic::io_message(.cause))]
+    #[error("cannot {action} {path}: {}", crate::diagnostic::io_error_message(.cause))]
     Io { action: &'static str, path: PathBuf, cause: io::Error },
     #[error("{0}\nsome files are new, some are still old, but none is damaged; render again to finish")]
     Incomplete(Box<OutputError>),

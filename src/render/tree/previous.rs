@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::dir::OutputDir;
 use super::{FileOrigin, OutputError, WORK_DIR};
-use crate::render::manifest::{FORMAT, Versions};
+use crate::render::manifest::{FORMAT_VERSION, Versions};
 use crate::render::{MANIFEST, sha256_hex};
 
 #[derive(Deserialize)]
@@ -88,8 +88,11 @@ fn parse(bytes: &[u8]) -> Result<StoredManifest, String> {
     // The message of serde_json may quote the file.
     let manifest: StoredManifest = serde_json::from_slice(bytes)
         .map_err(|error| format!("unexpected content at line {}, column {}", error.line(), error.column()))?;
-    if manifest.format != FORMAT {
-        return Err(format!("its format is {}, but this cachewright only knows {FORMAT}", manifest.format));
+    if manifest.format != FORMAT_VERSION {
+        return Err(format!(
+            "its format is {}, but this cachewright only knows {FORMAT_VERSION}",
+            manifest.format
+        ));
     }
     match manifest.files.iter().find(|entry| !is_output_path(&entry.path)) {
         Some(entry) => Err(format!("`{}` is outside the folder", entry.path.escape_debug())),

@@ -16,7 +16,7 @@ use cap_std::fs::{FileType, OpenOptions, OpenOptionsExt, Permissions, Permission
 use rustix::fs::{Access, AtFlags, accessat};
 
 use super::compare::compare_dir;
-use super::dir::{OutputDir, optional};
+use super::dir::{OutputDir, none_if_not_found};
 use super::previous::pending_manifests;
 use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
 use crate::model::Model;
@@ -50,11 +50,11 @@ pub fn write<'a>(
 }
 
 fn lock(dir: &OutputDir) -> Result<File, OutputError> {
-    let file = dir.handle.try_clone().map_err(dir.error("lock", ""))?.into_std_file();
+    let file = dir.handle.try_clone().map_err(dir.io_error_context("lock", ""))?.into_std_file();
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(OutputError::Locked { path: dir.path.clone() }),
-        Err(TryLockError::Error(cause)) => Err(dir.error("lock", "")(cause)),
+        Err(TryLockError::Error(cause)) => Err(dir.io_error_context("lock", "")(cause)),
     }
 }
 
@@ -63,23 +63,23 @@ fn update<'a>(
     model: &Model,
     files: &'a [Artifact],
 ) -> Result<OutputComparison<'a>, OutputError> {
-    prepare_work_dir(dir).map_err(dir.error("write to", ""))?;
+    prepare_work_dir(dir).map_err(dir.io_error_context("write to", ""))?;
     let comparison = compare_dir(dir, model, files)?;
-    if let Some(path) = comparison.overwritten(FileOrigin::Unmanaged).next() {
+    if let Some(path) = comparison.overwritten_paths(FileOrigin::Unmanaged).next() {
         return Err(OutputError::Unmanaged { path: dir.path.join(path) });
     }
     for file in &comparison.changed {
-        stage(dir, file.new).map_err(dir.error("write", &file.new.path))?;
+        stage(dir, file.new).map_err(dir.io_error_context("write", &file.new.path))?;
     }
     let obsolete = comparison.obsolete.iter().map(String::as_str);
     for path in paths_to_rename(dir, &comparison).into_iter().chain(obsolete).map(parent) {
         accessat(&dir.handle, path, Access::WRITE_OK | Access::EXEC_OK, AtFlags::empty())
-            .map_err(|errno| dir.error("write to", path)(errno.into()))?;
+            .map_err(|errno| dir.io_error_context("write to", path)(errno.into()))?;
     }
     // An unchanged manifest already lists all files.
-    let manifest = files.iter().find(|file| comparison.new_manifest && file.path == MANIFEST);
+    let manifest = files.iter().find(|file| comparison.manifest_changed && file.path == MANIFEST);
     let pending = manifest.map(|manifest| save_pending(dir, manifest)).transpose();
-    let pending = pending.map_err(dir.error("write", MANIFEST))?;
+    let pending = pending.map_err(dir.io_error_context("write", MANIFEST))?;
     commit(dir, &comparison, pending).map_err(|error| OutputError::Incomplete(Box::new(error)))?;
     Ok(comparison)
 }
@@ -121,10 +121,11 @@ fn commit(
     comparison: &OutputComparison<'_>,
     pending_manifest: Option<String>,
 ) -> Result<(), OutputError> {
-    let rename =
-        |from: String, to: &str| dir.handle.rename(from, &dir.handle, to).map_err(dir.error("write", to));
+    let rename = |from: String, to: &str| {
+        dir.handle.rename(from, &dir.handle, to).map_err(dir.io_error_context("write", to))
+    };
     for path in &comparison.obsolete {
-        dir.handle.remove_file(path).map_err(dir.error("remove", path))?;
+        dir.handle.remove_file(path).map_err(dir.io_error_context("remove", path))?;
     }
     // Children before their parents. Removing fails for directories that are not empty.
     for path in comparison.obsolete_dirs.iter().rev().filter(|path| dir.is_dir(path)) {
@@ -137,7 +138,7 @@ fn commit(
         let permissions = Permissions::from_mode(file.mode);
         dir.handle
             .set_permissions(&file.path, permissions)
-            .map_err(dir.error("set the mode of", &file.path))?;
+            .map_err(dir.io_error_context("set the mode of", &file.path))?;
     }
     pending_manifest.map_or(Ok(()), |pending| rename(pending, MANIFEST))
 }
@@ -152,7 +153,7 @@ fn remove_all(dir: &OutputDir, path: &str) -> io::Result<()> {
     if dir.is_dir(path) {
         dir.handle.remove_dir_all(path)
     } else {
-        optional(dir.handle.remove_file(path)).map(drop)
+        none_if_not_found(dir.handle.remove_file(path)).map(drop)
     }
 }
 

@@ -2,11 +2,11 @@
 
 use anstyle::{AnsiColor, Style};
 
-use super::{AnalyzeReport, failure, not_measured};
+use super::{AnalyzeReport, error_and_advice, missing_measurements};
 use crate::analyze::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, format_bytes, is_problem};
 use crate::diagnostic::{Level, pluralize};
 use crate::report::drift::HumanOptions;
-use crate::report::drift::rows::{ALARM, BOLD, GREEN, TerminalText};
+use crate::report::drift::rows::{BOLD, ERROR_STYLE, GREEN, TerminalText};
 use crate::report::messages::list_nodes;
 use crate::report::table::TextTable;
 
@@ -15,29 +15,35 @@ const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 
 pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
-    let problems = diagnostics(report, &mut page, true);
-    for ((error, help), nodes) in
-        group_nodes_by(report, |analysis| failure(analysis.node).filter(|_| analysis.diagnostics.is_empty()))
-    {
-        entry(&mut page, ALARM, &format!("could not check {}", list_nodes(&nodes)), &error, &help);
+    let problems = write_diagnostics(report, &mut page, true);
+    for ((error, help), nodes) in group_nodes_by(report, |analysis| {
+        error_and_advice(analysis.node).filter(|_| analysis.diagnostics.is_empty())
+    }) {
+        write_finding(
+            &mut page,
+            ERROR_STYLE,
+            &format!("could not check {}", list_nodes(&nodes)),
+            &error,
+            &help,
+        );
     }
     metrics_table(report, &mut page);
-    let recommendations = diagnostics(report, &mut page, false);
+    let recommendations = write_diagnostics(report, &mut page, false);
     if options.verbose && problems == 0 {
         predictions(report, &mut page);
     }
     page.blank_line();
-    for (reason, nodes) in group_nodes_by(report, |analysis| not_measured(analysis.node)) {
+    for (reason, nodes) in group_nodes_by(report, |analysis| missing_measurements(analysis.node)) {
         page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
     }
     let all = pluralize(report.nodes().count(), "node");
     let (style, summary) =
-        match (problems, report.nodes().filter(|analysis| !analysis.node.is_checked()).count()) {
+        match (problems, report.nodes().filter(|analysis| !analysis.node.is_fully_checked()).count()) {
             (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
-            (_, 0) => (ALARM, format!("{}, {all} checked", pluralize(problems, "problem"))),
-            (0, unchecked) => (ALARM, format!("could not fully check {unchecked} of {all}")),
+            (_, 0) => (ERROR_STYLE, format!("{}, {all} checked", pluralize(problems, "problem"))),
+            (0, unchecked) => (ERROR_STYLE, format!("could not fully check {unchecked} of {all}")),
             (_, unchecked) => (
-                ALARM,
+                ERROR_STYLE,
                 format!("{}, could not fully check {unchecked} of {all}", pluralize(problems, "problem")),
             ),
         };
@@ -64,7 +70,7 @@ fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
 }
 
 /// Writes the problems or the recommendations, worst first. Returns their number.
-fn diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bool) -> usize {
+fn write_diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bool) -> usize {
     let mut groups = group_nodes_by(report, |analysis| {
         let selected = analysis
             .diagnostics
@@ -76,7 +82,7 @@ fn diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bo
                     diagnostic.level,
                     diagnostic.rule,
                     diagnostic.title.clone(),
-                    report.action(analysis.node, diagnostic),
+                    report.help_with_location(analysis.node, diagnostic),
                 )
             })
             .collect::<Vec<_>>()
@@ -84,16 +90,16 @@ fn diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bo
     groups.sort_by_key(|((level, rule, ..), _)| (*level, *rule));
     for ((level, rule, title, action), nodes) in &groups {
         let (style, label) = match level {
-            Level::Error => (ALARM, level.name()),
+            Level::Error => (ERROR_STYLE, level.name()),
             _ if problems => (WARNING, level.name()),
             _ => (BOLD, "recommendation"),
         };
-        entry(page, style, &format!("{label}[{}]: {}", rule.name, list_nodes(nodes)), title, action);
+        write_finding(page, style, &format!("{label}[{}]: {}", rule.name, list_nodes(nodes)), title, action);
     }
     groups.len()
 }
 
-fn entry(page: &mut TerminalText, style: Style, title: &str, issue: &str, action: &str) {
+fn write_finding(page: &mut TerminalText, style: Style, title: &str, issue: &str, action: &str) {
     page.blank_line();
     page.paragraph("", title, style);
     page.paragraph("  ", issue, PLAIN);
@@ -108,18 +114,18 @@ fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
         number.map(|n| if n > 0.0 && n < 1.0 { format!("{n:.2}") } else { format!("{n:.0}") })
     };
     for NodeAnalysis { node, metrics, .. } in report.nodes() {
-        let limit = metrics.limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
-        let star = if metrics.is_since_start() { "*" } else { "" };
+        let limit = metrics.memory_limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
+        let star = if metrics.hit_rate_covers_uptime() { "*" } else { "" };
         let cells = [
             Some(node.full_name()),
             Some(node.role().to_string()),
-            metrics.used.map(|used| format_bytes(used) + &limit),
+            metrics.used_memory.map(|used| format_bytes(used) + &limit),
             metrics.hit_rate().map(|rate| format!("{rate:.1}%{star}")),
-            number(metrics.operations),
-            number(metrics.evictions),
-            number(metrics.expirations),
+            number(metrics.ops_per_second),
+            number(metrics.evictions_per_second),
+            number(metrics.expirations_per_second),
             number(metrics.clients),
-            metrics.lag.map(|lag| format!("{lag}s")),
+            metrics.replication_lag_seconds.map(|lag| format!("{lag}s")),
         ];
         table.row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
     }
@@ -127,7 +133,7 @@ fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
         page.blank_line();
         page.text.push_str(&table.render(None));
     }
-    let has_star = |metrics: &Metrics| metrics.is_since_start() && metrics.hit_rate().is_some();
+    let has_star = |metrics: &Metrics| metrics.hit_rate_covers_uptime() && metrics.hit_rate().is_some();
     if report.nodes().any(|analysis| has_star(&analysis.metrics)) {
         page.line("* since the server's start: there were fewer than 1,000 reads while measuring");
     }
@@ -145,26 +151,28 @@ fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
             _ => continue,
         };
         let (rate, memory, eviction_age) =
-            (prediction.hit_rate, format_bytes(prediction.memory), prediction.survival);
+            (prediction.hit_rate, format_bytes(prediction.total_maxmemory), prediction.eviction_age_seconds);
         page.blank_line();
         page.paragraph(
             "",
-            &format!("{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {eviction_age}s"),
+            &format!(
+                "{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {eviction_age}s"
+            ),
             BOLD,
         );
         let list = |wanted: fn(&&HitRateEstimate) -> bool| {
             let text = |estimate: &HitRateEstimate| {
                 format!(
                     "{} → {:.0}% (±{:.0})",
-                    format_bytes(estimate.factor * prediction.memory),
+                    format_bytes(estimate.memory_factor * prediction.total_maxmemory),
                     estimate.hit_rate,
                     estimate.uncertainty
                 )
             };
             prediction.estimates.iter().filter(wanted).map(text).collect::<Vec<_>>().join("    ")
         };
-        page.line(&format!("  less memory:  {}", list(|estimate| estimate.factor < 1.0)));
-        page.line(&format!("  more memory:  {}", list(|estimate| estimate.factor > 1.0)));
+        page.line(&format!("  less memory:  {}", list(|estimate| estimate.memory_factor < 1.0)));
+        page.line(&format!("  more memory:  {}", list(|estimate| estimate.memory_factor > 1.0)));
         if prediction.observed_long_enough {
             page.line(&format!("  LFU instead:  {}", list(|estimate| estimate.lfu)));
         } else {

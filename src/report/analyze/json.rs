@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{AnalyzeReport, failure, not_measured, priority};
+use super::{AnalyzeReport, error_and_advice, missing_measurements, priority_label};
 use crate::analyze::{
     Analysis, HitRateEstimate, Metrics, NodeAnalysis, Prediction, category, format_bytes, is_problem,
 };
@@ -28,10 +28,10 @@ fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
         common_fields(report, &analysis.node.name, &analysis.metrics, std::slice::from_ref(analysis));
     let kind = analysis.node.error().map(|error| error.kind().name());
     value["role"] = analysis.node.role().to_string().into();
-    value["error"] = failure(analysis.node)
+    value["error"] = error_and_advice(analysis.node)
         .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
         .into();
-    value["notMeasured"] = not_measured(analysis.node).into();
+    value["notMeasured"] = missing_measurements(analysis.node).into();
     value
 }
 
@@ -55,15 +55,15 @@ fn common_fields(
         list.push(json!({
             "category": category(rule),
             "issue": diagnostic.title,
-            "action": report.action(node, diagnostic),
-            "priority": priority(rule, level),
+            "action": report.help_with_location(node, diagnostic),
+            "priority": priority_label(rule, level),
             "rule": rule.name,
             "node": node.name,
             "file": file,
             "line": line,
         }));
     }
-    let status = if nodes.iter().all(|analysis| analysis.node.is_checked()) {
+    let status = if nodes.iter().all(|analysis| analysis.node.is_fully_checked()) {
         "success"
     } else if nodes.iter().all(|analysis| analysis.node.error().is_some()) {
         "error"
@@ -84,23 +84,23 @@ fn metrics(metrics: &Metrics) -> Value {
     json!({
         "hitRate": number(metrics.hit_rate()),
         "missRate": number(metrics.hit_rate().map(|rate| 100.0 - rate)),
-        "hitRateSinceStart": metrics.is_since_start(),
-        "evictionRate": number(metrics.evictions),
-        "expirationRate": number(metrics.expirations),
-        "operationRate": number(metrics.operations),
-        "replicationLagSeconds": number(metrics.lag),
+        "hitRateSinceStart": metrics.hit_rate_covers_uptime(),
+        "evictionRate": number(metrics.evictions_per_second),
+        "expirationRate": number(metrics.expirations_per_second),
+        "operationRate": number(metrics.ops_per_second),
+        "replicationLagSeconds": number(metrics.replication_lag_seconds),
         "memoryUsage": {
-            "used": metrics.used.map(format_bytes),
-            "peak": metrics.peak.map(format_bytes),
-            "maxmemory": metrics.limit.map(format_bytes),
-            "utilizationPercent": number(metrics.used.zip(metrics.limit).map(|(used, limit)| (100.0 * used / limit).round())),
-            "usedBytes": number(metrics.used),
-            "peakBytes": number(metrics.peak),
-            "maxmemoryBytes": number(metrics.limit),
+            "used": metrics.used_memory.map(format_bytes),
+            "peak": metrics.peak_memory.map(format_bytes),
+            "maxmemory": metrics.memory_limit.map(format_bytes),
+            "utilizationPercent": number(metrics.used_memory.zip(metrics.memory_limit).map(|(used, limit)| (100.0 * used / limit).round())),
+            "usedBytes": number(metrics.used_memory),
+            "peakBytes": number(metrics.peak_memory),
+            "maxmemoryBytes": number(metrics.memory_limit),
         },
         "connections": {
             "current": number(metrics.clients),
-            "blocked": number(metrics.blocked),
+            "blocked": number(metrics.blocked_clients),
             "maxClients": number(metrics.max_clients),
         },
     })
@@ -110,14 +110,14 @@ fn prediction(prediction: &Prediction) -> Value {
     let estimate = |estimate: &HitRateEstimate| {
         json!({
             "policy": if estimate.lfu { "lfu" } else { "lru" },
-            "maxmemoryBytes": number((estimate.factor * prediction.memory).round()),
+            "maxmemoryBytes": number((estimate.memory_factor * prediction.total_maxmemory).round()),
             "hitRate": number(estimate.hit_rate),
             "uncertainty": number(estimate.uncertainty),
         })
     };
     json!({
         "hitRate": number(prediction.hit_rate),
-        "survivalSeconds": number(prediction.survival),
+        "survivalSeconds": number(prediction.eviction_age_seconds),
         "watched": prediction.observed_long_enough,
         "estimates": prediction.estimates.iter().map(estimate).collect::<Value>(),
     })

@@ -1,6 +1,6 @@
 //! Pages of commands, command categories and ACL rules.
 
-use super::periods::{availability, by_version};
+use super::periods::{availability, describe_by_version};
 use super::{VersionScope, short_version};
 use crate::report::table::TextTable;
 use crate::servers::catalog;
@@ -15,7 +15,7 @@ pub(crate) fn command_page(
     let mut table = TextTable::new();
     let versions = availability(command, scope).unwrap_or_else(|| scope.title());
     table.row(["  exists in".to_owned(), versions]);
-    let categories = by_version(command, scope, |facts| {
+    let categories = describe_by_version(command, scope, |facts| {
         let names: Vec<String> = facts.categories.iter().map(|name| format!("@{name}")).collect();
         if names.is_empty() { "none".to_owned() } else { names.join(" ") }
     });

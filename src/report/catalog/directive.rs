@@ -2,12 +2,12 @@
 
 use std::fmt::Write;
 
-use super::page::{self, Page, quoted};
-use super::periods::by_version;
+use super::page::{self, Page, inline_code};
+use super::periods::describe_by_version;
 use super::{VersionScope, kinds};
 use crate::servers::catalog::{
-    Directive, DirectiveFacts, DirectiveGroup, Repeat, SettingOwner, SpecialSyntax, ValueKind, Visibility,
-    WithoutFeature,
+    ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, MissingFeatureBehavior, RepeatBehavior,
+    SettingOwner, SpecialSyntax, ValueKind,
 };
 
 /// The page of a directive, wrapped to `width` columns.
@@ -18,27 +18,27 @@ pub(crate) fn directive_page(
 ) -> String {
     let facts: Vec<&'static DirectiveFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
-    page.row("exists in", exists(directive, scope));
-    page.facts("value", |facts| kinds::long(&facts.kind));
-    page.row("default", default(directive, scope));
-    page.facts("in effect", |facts| {
+    page.row("exists in", describe_availability(directive, scope));
+    page.versioned_row("value", |facts| kinds::long_description(&facts.kind));
+    page.row("default", describe_default(directive, scope));
+    page.versioned_row("in effect", |facts| {
         facts.clamp.map_or(String::new(), |(min, max)| format!("limited to {min} to {max}"))
     });
-    page.facts("at runtime", describe_mutability);
-    page.facts("CONFIG GET", |facts| describe_visibility(facts.shown).to_owned());
-    page.facts("several lines", |facts| describe_repeat(facts.repeat).to_owned());
+    page.versioned_row("at runtime", describe_mutability);
+    page.versioned_row("CONFIG GET", |facts| describe_visibility(facts.shown).to_owned());
+    page.versioned_row("several lines", |facts| describe_repeat(facts.repeat).to_owned());
     let has_one_name =
         |facts: &&DirectiveFacts| facts.aliases.is_empty() && facts.renamed.is_none() && !facts.deprecated;
     if !facts.iter().all(has_one_name) {
-        page.facts("called", describe_names);
+        page.versioned_row("called", describe_names);
     }
-    page.facts("build", describe_build);
+    page.versioned_row("build", describe_build);
     page.row("written by", describe_owner(directive));
     if directive.secret {
         page.row("secret", "yes: the spec refers to it, and never contains the value");
     }
     page.row("part of", group_title(directive.group));
-    let mut text = page.text(directive.name, width);
+    let mut text = page.render(directive.name, width);
     if let Some((spec, conf)) = facts.last().and_then(|facts| example(directive, facts)) {
         let _ = write!(text, "\n  in a spec        {spec}\n  in {:<13} {conf}\n", file_name(scope));
     }
@@ -49,16 +49,16 @@ fn file_name(scope: VersionScope) -> String {
     format!("{}.conf", scope.engine.name())
 }
 
-pub(super) fn exists(directive: &Directive, scope: VersionScope) -> String {
-    let text = page::exists(directive, scope);
+pub(super) fn describe_availability(directive: &Directive, scope: VersionScope) -> String {
+    let text = page::availability_text(directive, scope);
     let backport_note =
         if directive.backported { "; some distributions have added it to older versions" } else { "" };
     text + backport_note
 }
 
-pub(super) fn default(directive: &Directive, scope: VersionScope) -> String {
-    let value = by_version(directive, scope, |facts| {
-        facts.default.map_or("none".to_owned(), |default| quoted(Some(default)))
+pub(super) fn describe_default(directive: &Directive, scope: VersionScope) -> String {
+    let value = describe_by_version(directive, scope, |facts| {
+        facts.default.map_or("none".to_owned(), |default| inline_code(Some(default)))
     });
     match directive.default_varies {
         Some(reason) if value == "none" => reason.to_owned(),
@@ -77,23 +77,23 @@ fn describe_mutability(facts: &DirectiveFacts) -> String {
     .to_owned()
 }
 
-fn describe_visibility(shown: Visibility) -> &'static str {
+fn describe_visibility(shown: ConfigGetVisibility) -> &'static str {
     match shown {
         // The usual case needs no mention.
-        Visibility::Listed => "",
-        Visibility::ByAlias => "lists it only under its other name",
-        Visibility::ByExactName => "shows it only if asked for its exact name",
-        Visibility::Never => "never shows it",
-        Visibility::SpecialBuilds => "shows it only in test builds",
+        ConfigGetVisibility::Listed => "",
+        ConfigGetVisibility::ByAlias => "lists it only under its other name",
+        ConfigGetVisibility::ByExactName => "shows it only if asked for its exact name",
+        ConfigGetVisibility::Never => "never shows it",
+        ConfigGetVisibility::SpecialBuilds => "shows it only in test builds",
     }
 }
 
-fn describe_repeat(repeat: Repeat) -> &'static str {
+fn describe_repeat(repeat: RepeatBehavior) -> &'static str {
     match repeat {
-        Repeat::LastWins => "the last one counts",
-        Repeat::Accumulate => "they add up",
-        Repeat::AccumulateAfterClearing => "they add up; the first one replaces the default",
-        Repeat::MergePerClass => "each sets the classes it names",
+        RepeatBehavior::LastWins => "the last one counts",
+        RepeatBehavior::Accumulate => "they add up",
+        RepeatBehavior::AccumulateAfterClearing => "they add up; the first one replaces the default",
+        RepeatBehavior::MergePerClass => "each sets the classes it names",
     }
 }
 
@@ -115,9 +115,9 @@ fn describe_names(facts: &DirectiveFacts) -> String {
 fn describe_build(facts: &DirectiveFacts) -> String {
     let Some(feature) = facts.needs else { return String::new() };
     let without = match facts.without_feature {
-        WithoutFeature::Unknown => "without it the name is unknown",
-        WithoutFeature::NoEffect => "without it, it has no effect",
-        WithoutFeature::OffOnly => "without it, it can only be off",
+        MissingFeatureBehavior::Unknown => "without it the name is unknown",
+        MissingFeatureBehavior::NoEffect => "without it, it has no effect",
+        MissingFeatureBehavior::OffOnly => "without it, it can only be off",
     };
     format!("needs {feature}; {without}")
 }
@@ -153,7 +153,7 @@ pub(super) fn group_title(group: DirectiveGroup) -> String {
 
 /// The directive as a line in the spec and in the configuration file.
 fn example(directive: &Directive, facts: &DirectiveFacts) -> Option<(String, String)> {
-    if facts.kind == ValueKind::Ignored || facts.shown == Visibility::SpecialBuilds {
+    if facts.kind == ValueKind::Ignored || facts.shown == ConfigGetVisibility::SpecialBuilds {
         return None;
     }
     let name = facts.name;

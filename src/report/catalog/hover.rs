@@ -1,9 +1,9 @@
 //! What an editor shows about a setting, in one paragraph: what it does, which versions have it, its value and default.
 
-use super::directive::{default, exists};
-use super::page::quoted;
-use super::periods::{availability, by_version};
-use super::sentinel::arguments;
+use super::directive::{describe_availability, describe_default};
+use super::page::inline_code;
+use super::periods::{availability, describe_by_version};
+use super::sentinel::describe_arguments;
 use super::{VersionScope, kinds};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
 use crate::servers::catalog::sentinel::SentinelDirective;
@@ -12,7 +12,7 @@ use crate::servers::catalog::{Directive, DirectiveFacts, SettingOwner, ValueKind
 /// A directive of redis.conf or valkey.conf.
 pub(crate) fn directive_hover(directive: &'static Directive, scope: VersionScope) -> String {
     let text_if = |text: String, condition: bool| if condition { text } else { String::new() };
-    let availability = exists(directive, scope);
+    let availability = describe_availability(directive, scope);
     paragraph([
         ("", directive.about.to_owned()),
         (
@@ -22,8 +22,8 @@ pub(crate) fn directive_hover(directive: &'static Directive, scope: VersionScope
                 !availability.starts_with("all of"),
             ),
         ),
-        ("Value: ", by_version(directive, scope, value)),
-        ("Default: ", default(directive, scope)),
+        ("Value: ", describe_by_version(directive, scope, value)),
+        ("Default: ", describe_default(directive, scope)),
         ("", text_if("Needs a restart".to_owned(), directive.revisions.iter().all(|facts| !facts.runtime))),
         ("", owner_note(directive.owner, directive.from_spec)),
         ("", text_if(SECRET_NOTE.to_owned(), directive.secret)),
@@ -37,7 +37,7 @@ const SECRET_NOTE: &str = "A secret: write `{ env = \"NAME\" }` or `{ file = \"/
 fn value(facts: &'static DirectiveFacts) -> String {
     match &facts.kind {
         ValueKind::Bool | ValueKind::Enum(_) => String::new(),
-        kind => kinds::long(kind),
+        kind => kinds::long_description(kind),
     }
 }
 
@@ -63,8 +63,8 @@ pub(crate) fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionS
     paragraph([
         ("", first.about.to_owned()),
         ("", availability.collect::<Vec<_>>().join("; ")),
-        ("Value: ", facts.map(arguments).unwrap_or_default()),
-        ("Default: ", quoted(facts.and_then(|facts| facts.default))),
+        ("Value: ", facts.map(describe_arguments).unwrap_or_default()),
+        ("Default: ", inline_code(facts.and_then(|facts| facts.default))),
         ("", if first.secret { SECRET_NOTE.to_owned() } else { String::new() }),
     ])
 }
@@ -77,12 +77,12 @@ pub(crate) fn option_hover(option: &'static MemcachedOption, scope: VersionScope
         ("", when.map_or(String::new(), |when| format!("In memcached {when}"))),
         (
             "Value: ",
-            by_version(option, scope, |facts| match &facts.value {
+            describe_by_version(option, scope, |facts| match &facts.value {
                 OptionValue::Switch => String::new(),
-                value => super::memcached::long(value),
+                value => super::memcached::long_description(value),
             }),
         ),
-        ("Default: ", by_version(option, scope, |facts| quoted(facts.default))),
+        ("Default: ", describe_by_version(option, scope, |facts| inline_code(facts.default))),
         ("", owner_note(option.owner, option.from_spec)),
     ])
 }

@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use crate::servers::catalog::{EnumWord, NumericRange, SpecialSyntax, TextRule, ValueKind, ValueUnit};
+use crate::servers::catalog::{EnumWord, NumericRange, SpecialSyntax, StringValidator, ValueKind, ValueUnit};
 
 /// More enum values than this do not fit into a table column.
 pub(super) const MAX_LISTED_WORDS: usize = 3;
 
 /// A short label for a table column.
-pub(super) fn short(kind: &ValueKind) -> String {
+pub(super) fn short_label(kind: &ValueKind) -> String {
     match kind {
         ValueKind::Bool => "yes/no".to_owned(),
         ValueKind::Enum(words) if words.len() <= MAX_LISTED_WORDS => names(words).join("/"),
@@ -21,7 +21,7 @@ pub(super) fn short(kind: &ValueKind) -> String {
         ValueKind::Memory(_) => "bytes".to_owned(),
         ValueKind::MemoryOrPercent { .. } => "bytes or %".to_owned(),
         ValueKind::Octal(_) => "octal".to_owned(),
-        ValueKind::Text { rule: Some(rule), .. } => text_rule(*rule).to_owned(),
+        ValueKind::Text { rule: Some(rule), .. } => describe_string_validator(*rule).to_owned(),
         ValueKind::Text { .. } => "text".to_owned(),
         ValueKind::Special(special) => special_short(*special).to_owned(),
         ValueKind::Ignored => "ignored".to_owned(),
@@ -29,25 +29,25 @@ pub(super) fn short(kind: &ValueKind) -> String {
 }
 
 /// The full description, with bounds and units.
-pub(super) fn long(kind: &ValueKind) -> String {
+pub(super) fn long_description(kind: &ValueKind) -> String {
     match kind {
         ValueKind::Bool => "`yes` or `no`".to_owned(),
         ValueKind::Enum(words) => format!("one of {}", describe_enum(words)),
         ValueKind::Flags(words) => format!("several of {}", describe_enum(words)),
-        ValueKind::Integer(numeric) => format!("a whole number, {}", range(numeric)),
+        ValueKind::Integer(numeric) => format!("a whole number, {}", describe_range(numeric)),
         ValueKind::Memory(numeric) => {
             format!(
                 "a number of bytes, {}; units `k` = 1000, `kb` = 1024, and so on up to `gb`",
-                range(numeric)
+                describe_range(numeric)
             )
         }
         ValueKind::MemoryOrPercent { numeric, max_percent } => format!(
             "a number of bytes, {}, or `0%` to `{max_percent}%` of maxmemory; units `k` = 1000, `kb` = 1024",
-            range(numeric)
+            describe_range(numeric)
         ),
         ValueKind::Octal(numeric) => format!("an octal number, {:o} to {:o}", numeric.min, numeric.max),
         ValueKind::Text { empty_is_unset, rule, max_bytes, .. } => {
-            let mut text = rule.map_or("text", text_rule).to_owned();
+            let mut text = rule.map_or("text", describe_string_validator).to_owned();
             if let Some(max) = max_bytes {
                 let _ = write!(text, ", {max} bytes at most");
             }
@@ -62,7 +62,7 @@ pub(super) fn long(kind: &ValueKind) -> String {
 }
 
 /// Formats as `1 to 500 (seconds)`.
-pub(super) fn range(numeric: &NumericRange) -> String {
+pub(super) fn describe_range(numeric: &NumericRange) -> String {
     let bounds = match (bound(numeric.min), bound(numeric.max)) {
         (None, None) => "any".to_owned(),
         (None, Some(max)) => format!("up to {max}"),
@@ -122,22 +122,22 @@ fn describe_enum(words: &[EnumWord]) -> String {
     items.collect::<Vec<_>>().join(", ")
 }
 
-fn text_rule(rule: TextRule) -> &'static str {
+fn describe_string_validator(rule: StringValidator) -> &'static str {
     match rule {
-        TextRule::FileName => "a file name without a directory",
-        TextRule::NonEmptyFileName => "a file name without a directory, not empty",
-        TextRule::DirName => "a directory's name without a path",
-        TextRule::ProcTitleTemplate => "text with fields in braces, such as {title}",
-        TextRule::AnnouncedHostname => "a host name",
-        TextRule::AnnouncedNodename => "a name of letters, digits and `-`",
-        TextRule::IpOrHostname => "an IP address or a host name",
-        TextRule::EmptyOrNotBlank => "text",
-        TextRule::IpV4 => "an IPv4 address",
-        TextRule::IpV6 => "an IPv6 address",
-        TextRule::ClusterConfigFile => "a file name",
-        TextRule::Ip | TextRule::AnnouncedIp => "an IP address",
-        TextRule::DbHashSeed => "16 bytes of text",
-        TextRule::PreloadFile => "`aof:` or `rdb:` and a full path",
+        StringValidator::FileName => "a file name without a directory",
+        StringValidator::NonEmptyFileName => "a file name without a directory, not empty",
+        StringValidator::DirName => "a directory's name without a path",
+        StringValidator::ProcTitleTemplate => "text with fields in braces, such as {title}",
+        StringValidator::AnnouncedHostname => "a host name",
+        StringValidator::AnnouncedNodename => "a name of letters, digits and `-`",
+        StringValidator::IpOrHostname => "an IP address or a host name",
+        StringValidator::EmptyOrNotBlank => "text",
+        StringValidator::IpV4 => "an IPv4 address",
+        StringValidator::IpV6 => "an IPv6 address",
+        StringValidator::ClusterConfigFile => "a file name",
+        StringValidator::Ip | StringValidator::AnnouncedIp => "an IP address",
+        StringValidator::DbHashSeed => "16 bytes of text",
+        StringValidator::PreloadFile => "`aof:` or `rdb:` and a full path",
     }
 }
 

@@ -6,14 +6,14 @@ use crate::report::table::{Overflow, TextTable, truncate};
 use crate::servers::catalog::memcached::{OptionFacts, OptionSyntax, OptionValue, options};
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelFacts};
 use crate::servers::catalog::{
-    Directive, DirectiveFacts, DirectiveGroup, Engine, ValueKind, Visibility, directives, sentinel,
+    ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, Engine, ValueKind, directives, sentinel,
 };
 
 /// Longer values and defaults are truncated; the setting's page shows them in full.
 const MAX_CELL_WIDTH: usize = 20;
 
 /// Everything that these versions have, in the order of the configuration file.
-pub(crate) fn listing(scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn settings_table(scope: VersionScope, width: Option<usize>) -> String {
     let mut table =
         TextTable::with_header(["NAME", "VALUE", "DEFAULT", "RUNTIME", "ABOUT"]).overflow(Overflow::Truncate);
     if scope.engine == Engine::Memcached {
@@ -23,7 +23,7 @@ pub(crate) fn listing(scope: VersionScope, width: Option<usize>) -> String {
     for group in groups(scope.engine) {
         heading(&mut table, &group_title(group));
         for directive in directives(scope.engine).iter().filter(|directive| directive.group == group) {
-            if let Some(facts) = newest(directive, scope) {
+            if let Some(facts) = newest_listed_facts(directive, scope) {
                 directive_row(directive, facts, &mut table);
             }
         }
@@ -58,16 +58,19 @@ fn heading(table: &mut TextTable, title: &str) {
 }
 
 /// The newest facts in the scope, unless the directive is ignored or only for test builds.
-fn newest(directive: &'static Directive, scope: VersionScope) -> Option<&'static DirectiveFacts> {
+fn newest_listed_facts(
+    directive: &'static Directive,
+    scope: VersionScope,
+) -> Option<&'static DirectiveFacts> {
     let facts = directive.within(scope.versions).last()?;
-    (facts.kind != ValueKind::Ignored && facts.shown != Visibility::SpecialBuilds).then_some(facts)
+    (facts.kind != ValueKind::Ignored && facts.shown != ConfigGetVisibility::SpecialBuilds).then_some(facts)
 }
 
 fn directive_row(directive: &Directive, facts: &DirectiveFacts, table: &mut TextTable) {
     let default = facts.default.map_or("-", |default| if default.is_empty() { "\"\"" } else { default });
     table.row([
         facts.name,
-        &truncate(&kinds::short(&facts.kind), MAX_CELL_WIDTH),
+        &truncate(&kinds::short_label(&facts.kind), MAX_CELL_WIDTH),
         &truncate(default, MAX_CELL_WIDTH),
         if facts.protected {
             "protected"
@@ -99,7 +102,7 @@ fn list_options(scope: VersionScope, table: &mut TextTable) {
             if let Some(facts) = option.within(scope.versions).last().filter(|facts| is_setting(facts)) {
                 table.row([
                     option.name,
-                    &super::memcached::short(&facts.value),
+                    &super::memcached::short_label(&facts.value),
                     facts.default.unwrap_or("-"),
                     if facts.runtime.is_some() { "yes" } else { "no" },
                     option.about,
@@ -120,7 +123,7 @@ pub(crate) struct SearchMatch {
     pub about: String,
 }
 
-pub(crate) fn matches(found: &[SearchMatch], width: Option<usize>) -> String {
+pub(crate) fn search_results_table(found: &[SearchMatch], width: Option<usize>) -> String {
     let mut table = TextTable::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
     for SearchMatch { name, kind, engines, about } in found {
         table.row([name.as_str(), *kind, engines, about]);

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::page::{Page, exists, quoted};
+use super::page::{Page, availability_text, inline_code};
 use super::{VersionScope, kinds};
 use crate::servers::catalog::SettingOwner;
 use crate::servers::catalog::memcached::{
@@ -17,15 +17,15 @@ pub(crate) fn option_page(
     let code_list =
         |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let mut page = Page::new(option, scope);
-    page.row("exists in", exists(option, scope));
-    page.facts("value", |facts| long(&facts.value));
-    page.facts("default", |facts| quoted(facts.default));
-    page.facts("without value", |facts| quoted(facts.without_value));
-    page.facts("at runtime", |facts| match facts.runtime {
+    page.row("exists in", availability_text(option, scope));
+    page.versioned_row("value", |facts| long_description(&facts.value));
+    page.versioned_row("default", |facts| inline_code(facts.default));
+    page.versioned_row("without value", |facts| inline_code(facts.without_value));
+    page.versioned_row("at runtime", |facts| match facts.runtime {
         Some(command) => format!("`{command}`"),
         None => "no, it needs a restart".to_owned(),
     });
-    page.facts("stats settings", |facts| match facts.stat {
+    page.versioned_row("stats settings", |facts| match facts.stat {
         Some(stat) if stat.format == StatFormat::Unsafe => {
             format!("`{}`: if the option is set, this command crashes the server", stat.name)
         }
@@ -33,14 +33,14 @@ pub(crate) fn option_page(
         None => "does not show it".to_owned(),
     });
     page.row("repeated", if option.accumulates { "they add up" } else { "the last one counts" });
-    page.facts("not with", |facts| code_list(facts.conflicts));
-    page.facts("only with", |facts| code_list(facts.requires));
-    page.facts("also sets", |facts| {
+    page.versioned_row("not with", |facts| code_list(facts.conflicts));
+    page.versioned_row("only with", |facts| code_list(facts.requires));
+    page.versioned_row("also sets", |facts| {
         facts.forces.iter().map(|(name, value)| format!("`{name} = {value}`")).collect::<Vec<_>>().join(", ")
     });
-    page.facts("turns off", |facts| quoted(facts.negates));
-    page.facts("must precede", |facts| quoted(facts.before));
-    page.facts("build", |facts| facts.build.map_or(String::new(), |build| format!("needs {build}")));
+    page.versioned_row("turns off", |facts| inline_code(facts.negates));
+    page.versioned_row("must precede", |facts| inline_code(facts.before));
+    page.versioned_row("build", |facts| facts.build.map_or(String::new(), |build| format!("needs {build}")));
     page.row(
         "written by",
         match (option.owner, option.from_spec) {
@@ -48,15 +48,15 @@ pub(crate) fn option_page(
             (_, from) => format!("cachewright, from {}", from.unwrap_or("the spec")),
         },
     );
-    let mut text = page.text(option.name, width);
+    let mut text = page.render(option.name, width);
     if let Some(facts) = option.within(scope.versions).last() {
-        let _ = write!(text, "\n  as an argument   {}\n", argument(option, facts));
+        let _ = write!(text, "\n  as an argument   {}\n", example_argument(option, facts));
     }
     text
 }
 
 /// A short label for a table column.
-pub(super) fn short(value: &OptionValue) -> String {
+pub(super) fn short_label(value: &OptionValue) -> String {
     match value {
         OptionValue::Switch => "switch",
         OptionValue::Counter => "counter",
@@ -77,7 +77,7 @@ pub(super) fn short(value: &OptionValue) -> String {
     .to_owned()
 }
 
-pub(super) fn long(value: &OptionValue) -> String {
+pub(super) fn long_description(value: &OptionValue) -> String {
     let fraction = |above: Option<f64>, max: Option<f64>| {
         let above = above.map(|above| format!(", above {above}")).unwrap_or_default();
         let max = max.map(|max| format!(", {max} at most")).unwrap_or_default();
@@ -91,11 +91,11 @@ pub(super) fn long(value: &OptionValue) -> String {
         OptionValue::Atoi(numeric) => {
             format!(
                 "a whole number, {}; anything after the digits is ignored (`1g` is 1)",
-                kinds::range(numeric)
+                kinds::describe_range(numeric)
             )
         }
         OptionValue::Strtol(numeric) | OptionValue::Strtoul(numeric) => {
-            format!("a whole number, {}", kinds::range(numeric))
+            format!("a whole number, {}", kinds::describe_range(numeric))
         }
         OptionValue::Atof { above, max } => {
             format!("{}; anything after it is ignored", fraction(*above, *max))
@@ -103,7 +103,7 @@ pub(super) fn long(value: &OptionValue) -> String {
         OptionValue::Strtod { above, max } => fraction(*above, *max),
         OptionValue::Octal => "an octal number".to_owned(),
         OptionValue::Size(numeric) => {
-            format!("a number of bytes, {}; units `k` = 1024 and `m`, no `g`", kinds::range(numeric))
+            format!("a number of bytes, {}; units `k` = 1024 and `m`, no `g`", kinds::describe_range(numeric))
         }
         OptionValue::Char => "a character".to_owned(),
         OptionValue::Word(words) => {
@@ -116,7 +116,7 @@ pub(super) fn long(value: &OptionValue) -> String {
     }
 }
 
-fn argument(option: &MemcachedOption, facts: &OptionFacts) -> String {
+fn example_argument(option: &MemcachedOption, facts: &OptionFacts) -> String {
     let value = facts.default.filter(|default| !matches!(*default, "on" | "off")).unwrap_or("VALUE");
     match (option.syntax, facts.takes_value()) {
         (OptionSyntax::Flag { short, .. }, false) => format!("-{short}"),

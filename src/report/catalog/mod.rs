@@ -15,7 +15,7 @@ use crate::servers::catalog::{Catalog, Engine, Version, VersionRange, supported_
 pub(crate) use acl::{category_page, command_page, rule_page};
 pub(crate) use directive::directive_page;
 pub(crate) use hover::{directive_hover, option_hover, sentinel_hover};
-pub(crate) use list::{SearchMatch, listing, matches};
+pub(crate) use list::{SearchMatch, search_results_table, settings_table};
 pub(crate) use memcached::option_page;
 pub(crate) use sentinel::sentinel_page;
 

@@ -1,7 +1,7 @@
 //! The page of a setting: a table with a row for each fact.
 
 use super::VersionScope;
-use super::periods::{availability, by_version};
+use super::periods::{availability, describe_by_version};
 use crate::report::table::TextTable;
 use crate::servers::catalog::{Revision, Version, VersionRange, Versioned, supported_minors};
 
@@ -26,12 +26,12 @@ impl<D, F> Page<D, F> {
     }
 
     /// Adds a row whose text may differ between versions.
-    pub(super) fn facts(&mut self, name: &str, text: impl Fn(&'static Revision<F>) -> String) {
-        self.row(name, by_version(self.entry, self.scope, text));
+    pub(super) fn versioned_row(&mut self, name: &str, text: impl Fn(&'static Revision<F>) -> String) {
+        self.row(name, describe_by_version(self.entry, self.scope, text));
     }
 
     /// The page for a terminal of `width` columns.
-    pub(super) fn text(mut self, name: &str, width: Option<usize>) -> String {
+    pub(super) fn render(mut self, name: &str, width: Option<usize>) -> String {
         self.row("sources", self.sources());
         format!("{name}  {}\n{}\n{}", self.entry.about, self.scope.title(), self.table.render(width))
     }
@@ -62,12 +62,12 @@ fn overlaps(a: VersionRange, b: VersionRange) -> bool {
 }
 
 /// The versions that have a setting.
-pub(super) fn exists<D, F>(entry: &Versioned<D, F>, scope: VersionScope) -> String {
+pub(super) fn availability_text<D, F>(entry: &Versioned<D, F>, scope: VersionScope) -> String {
     availability(entry, scope).unwrap_or_else(|| format!("all of {}", scope.title()))
 }
 
 /// Formats a default as inline code.
-pub(super) fn quoted(default: Option<&str>) -> String {
+pub(super) fn inline_code(default: Option<&str>) -> String {
     match default {
         Some("") => "empty".to_owned(),
         Some(text) => format!("`{text}`"),

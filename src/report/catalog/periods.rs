@@ -44,7 +44,7 @@ pub(super) fn availability<D, F>(entry: &Versioned<D, F>, scope: VersionScope) -
 }
 
 /// One line per distinct non-empty string, labeled with its versions if they differ.
-pub(super) fn by_version<D, F>(
+pub(super) fn describe_by_version<D, F>(
     entry: &Versioned<D, F>,
     scope: VersionScope,
     text: impl Fn(&'static Revision<F>) -> String,

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::page::{Page, exists, quoted};
+use super::page::{Page, availability_text, inline_code};
 use super::{VersionScope, kinds};
 use crate::servers::catalog::SettingOwner;
 use crate::servers::catalog::sentinel::{
@@ -17,7 +17,7 @@ pub(crate) fn sentinel_page(
 ) -> String {
     let facts: Vec<&'static SentinelFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
-    page.row("exists in", exists(directive, scope));
+    page.row("exists in", availability_text(directive, scope));
     page.row(
         "applies to",
         match directive.scope {
@@ -25,10 +25,10 @@ pub(crate) fn sentinel_page(
             SentinelScope::Global => "the Sentinel itself",
         },
     );
-    page.facts("value", arguments);
-    page.facts("default", |facts| quoted(facts.default));
-    page.facts("at runtime", describe_mutability);
-    page.facts("several lines", |facts| {
+    page.versioned_row("value", describe_arguments);
+    page.versioned_row("default", |facts| inline_code(facts.default));
+    page.versioned_row("at runtime", describe_mutability);
+    page.versioned_row("several lines", |facts| {
         match facts.repeat {
             SentinelRepeat::LastWins => "the last one counts",
             SentinelRepeat::Once => "Sentinel does not start with two for the same primary",
@@ -36,9 +36,9 @@ pub(crate) fn sentinel_page(
         }
         .to_owned()
     });
-    page.facts("when rewritten", describe_rewrite);
+    page.versioned_row("when rewritten", describe_rewrite);
     if facts.iter().any(|facts| !facts.aliases.is_empty() || facts.renamed.is_some()) {
-        page.facts("called", |facts| {
+        page.versioned_row("called", |facts| {
             let names: Vec<String> = facts.names().map(|name| format!("`{name}`")).collect();
             names.join(", also ")
         });
@@ -55,14 +55,14 @@ pub(crate) fn sentinel_page(
         },
     );
     page.row("secret", if directive.secret { "yes" } else { "" });
-    let mut text = page.text(&format!("sentinel {}", directive.name), width);
+    let mut text = page.render(&format!("sentinel {}", directive.name), width);
     if let Some(facts) = facts.last() {
         let _ = write!(text, "\n  in sentinel.conf  {}\n", example_line(directive, facts));
     }
     text
 }
 
-pub(super) fn arguments(facts: &SentinelFacts) -> String {
+pub(super) fn describe_arguments(facts: &SentinelFacts) -> String {
     let is_only_arg = facts.args.len() == 1;
     facts.args.iter().map(|arg| describe_arg(arg, is_only_arg)).collect::<Vec<_>>().join("; then ")
 }
@@ -70,7 +70,10 @@ pub(super) fn arguments(facts: &SentinelFacts) -> String {
 fn describe_arg(arg: &SentinelArg, is_only_arg: bool) -> String {
     let kind = match arg.kind {
         SentinelArgKind::Atoi(numeric) => {
-            format!("a whole number, {}; anything after the digits is ignored", kinds::range(&numeric))
+            format!(
+                "a whole number, {}; anything after the digits is ignored",
+                kinds::describe_range(&numeric)
+            )
         }
         SentinelArgKind::Bool => "`yes` or `no`".to_owned(),
         SentinelArgKind::Host => "an address or host name".to_owned(),

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use crate::diagnostic::{Level, Rule};
-use crate::report::json::{DiagnosticJson, RangeJson, text};
+use crate::report::json::{DiagnosticJson, RangeJson, to_pretty_json};
 use crate::report::messages::Message;
 
 pub(super) fn render(messages: &[Message]) -> String {
@@ -16,7 +16,7 @@ pub(super) fn render(messages: &[Message]) -> String {
             "help": { "text": rule.page, "markdown": rule.page },
         })
     });
-    text(&json!({
+    to_pretty_json(&json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
         "runs": [{

@@ -1,6 +1,6 @@
 //! Converts a diff to diagnostics for the CI formats.
 
-use super::{DeploymentSection, DiffReport, cost, risk, sections, values};
+use super::{DeploymentSection, DiffReport, action_label, describe_value_change, risk, sections};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
 use crate::change::{Change, Subject};
 use crate::diagnostic::{Diagnostic, Level};
@@ -40,8 +40,10 @@ fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change:
         Some(_) => RISKY_CHANGE,
         None => PLANNED_CHANGE,
     };
-    let details: Vec<String> =
-        [values(change), cost(change)].into_iter().filter(|text| !text.is_empty()).collect();
+    let details: Vec<String> = [describe_value_change(change), action_label(change)]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .collect();
     let title = format!("{}: {}", change.subject, details.join("; "));
     let title = if nodes.is_empty() { format!("{deployment}: {title}") } else { title };
     let diagnostic =

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use crate::change::{Change, Subject};
 use crate::escape::escape_controls_inline;
-use crate::report::drift::rows::{ALARM, BOLD, GREEN, RED};
+use crate::report::drift::rows::{BOLD, ERROR_STYLE, GREEN, RED};
 use crate::report::table::TextTable;
 
-use super::{DiffReport, cost, risk, sections, summary, values};
+use super::{DiffReport, action_label, describe_value_change, risk, sections, summary};
 
 pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
     let paint = |style: anstyle::Style, text: &str| {
@@ -20,7 +20,7 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
         for upgrade in &section.messages {
             let line =
                 format!("    ! {}[{}]: {}\n", upgrade.label(), upgrade.message.rule.name, upgrade.text());
-            out.push_str(&paint(ALARM, &line));
+            out.push_str(&paint(ERROR_STYLE, &line));
         }
         for group in section.groups {
             if !group.nodes.is_empty() {
@@ -30,19 +30,20 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
             for change in &group.changes {
                 for warning in risk(change).into_iter().chain(change.note.as_deref()) {
                     let line = format!("    ! {}: {warning}\n", change.subject);
-                    out.push_str(&paint(ALARM, &line));
+                    out.push_str(&paint(ERROR_STYLE, &line));
                 }
             }
             let mut table = TextTable::new();
             let (files, changes): (Vec<&Change>, Vec<&Change>) =
                 group.changes.iter().partition(|change| change.subject == Subject::Files);
             for change in changes {
-                let values = escape_controls_inline(&values(change)).into_owned();
-                table.row([format!("    {}", change.subject), values, cost(change)]);
+                let values = escape_controls_inline(&describe_value_change(change)).into_owned();
+                table.row([format!("    {}", change.subject), values, action_label(change)]);
             }
             out.push_str(&table.render(None));
             for change in files {
-                let _ = writeln!(out, "    files: {}", escape_controls_inline(&values(change)));
+                let _ =
+                    writeln!(out, "    files: {}", escape_controls_inline(&describe_value_change(change)));
             }
         }
         out.push('\n');

@@ -22,7 +22,7 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
         .deployments
         .iter()
         .map(|(name, shared)| DeploymentJson { deployment: name, change: change(shared, report.sources) });
-    json::text(&DiffDocument {
+    json::to_pretty_json(&DiffDocument {
         format: FORMAT,
         version: VERSION,
         nodes: report
@@ -40,12 +40,12 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
         summary: DiffSummaryJson {
             errors: summary.errors,
             restarted: summary.restarted,
-            migrated: summary.migrated,
-            live: summary.live,
-            files: summary.files,
+            migrated: summary.needs_migration,
+            live: summary.changed_at_runtime,
+            files: summary.files_only,
             added: summary.added,
             removed: summary.removed,
-            slots: summary.slots,
+            slots: summary.moved_slots,
         },
     })
 }
@@ -81,8 +81,8 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         cost: match &change.action {
             _ if change.subject == Subject::Server => None,
             Some(Action::Commands(_)) => Some("live"),
-            Some(Action::AfterCheck { commands, .. }) if !commands.is_empty() => Some("live"),
-            Some(Action::AfterCheck { .. } | Action::Restart) => Some("restart"),
+            Some(Action::Risky { commands, .. }) if !commands.is_empty() => Some("live"),
+            Some(Action::Risky { .. } | Action::Restart) => Some("restart"),
             Some(Action::Manual(_) | Action::Edit(..)) => Some("by-hand"),
             None => None,
         },

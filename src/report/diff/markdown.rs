@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{DiffReport, cost, risk, sections, summary, values};
+use super::{DiffReport, action_label, describe_value_change, risk, sections, summary};
 use crate::escape::markdown::{code, text};
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
@@ -19,7 +19,11 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
                 if group.nodes.is_empty() { "The deployment".to_owned() } else { group.nodes.join(", ") };
             let _ = write!(out, "\n{}\n\n| | change | takes |\n|---|---|---|\n", text(&nodes));
             for change in &group.changes {
-                let cells = [code(&change.subject.to_string()), code(&values(change)), text(&cost(change))];
+                let cells = [
+                    code(&change.subject.to_string()),
+                    code(&describe_value_change(change)),
+                    text(&action_label(change)),
+                ];
                 let _ = writeln!(out, "| {} |", cells.join(" | "));
             }
             for change in &group.changes {

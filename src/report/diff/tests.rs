@@ -73,7 +73,7 @@ const EDITS: [(&str, &str); 7] = [
 fn report(old: &str, new: &str, format: DiffFormat) -> String {
     let specs = [old, new].map(|text| {
         let mut compiled = compile_example(text, &[]);
-        let model = compiled.take_checked().unwrap_or_else(|| panic!("{:#?}", compiled.diagnostics));
+        let model = compiled.take_checked_model().unwrap_or_else(|| panic!("{:#?}", compiled.diagnostics));
         let files = render(&model, &RenderOptions::default()).unwrap();
         (compiled, model, files)
     });

@@ -1,16 +1,16 @@
 //! What to do about a node that could not be checked.
 
-use crate::live::{Error, LoginSource, PasswordSource, Route};
+use crate::live::{ConnectionDetails, Error, LoginSource, PasswordSource};
 use crate::spec::SecretRef;
 
 /// What to do, in one sentence.
-pub(in crate::report) fn advice(error: &Error, connection: &Route) -> String {
+pub(in crate::report) fn advice(error: &Error, connection: &ConnectionDetails) -> String {
     next_step(error, connection) + &error.explain_hint()
 }
 
-fn next_step(error: &Error, connection: &Route) -> String {
+fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
     let help = match error {
-        Error::NeedsLogin | Error::WrongLogin(_) | Error::Forbidden(_) => {
+        Error::NoAuth | Error::WrongPass(_) | Error::NoPerm(_) => {
             return login_advice(error, connection.login.as_ref());
         }
         Error::NoConnection(_) | Error::ConnectionLost(_) => {
@@ -53,7 +53,7 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
         Some(user) => format!("user `{user}`"),
         None => "the default user".to_owned(),
     };
-    if matches!(error, Error::Forbidden(_)) {
+    if matches!(error, Error::NoPerm(_)) {
         return format!("{user} lacks the rights that cachewright needs: docs/drift.md lists them");
     }
     let tried = match password {

@@ -2,16 +2,16 @@
 
 use super::advice::advice;
 use super::fix::DriftFix;
-use super::{DriftReport, live, wanted};
+use super::{DriftReport, format_live_value, format_wanted_value};
 use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE, NOT_CHECKED};
 use crate::change::{Change, ChangeClass, NodeReport};
 use crate::diagnostic::{Diagnostic, Help, Level, Rule};
 use crate::report::ci::{self, CiFormat, Suite};
-use crate::report::grouping::{by_deployment, shared_changes};
+use crate::report::grouping::{node_indexes_by_deployment, shared_changes};
 
 pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
     let mut suites = Vec::new();
-    for (name, indexes) in by_deployment(report.deployment_names()) {
+    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
         // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
         let nodes_per_diagnostic = if format == CiFormat::Junit { 1 } else { indexes.len() };
         let differences =
@@ -40,15 +40,16 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
                 ChangeClass::Expected => EXPECTED_CHANGE,
                 ChangeClass::Unreadable => NOT_CHECKED,
             };
-            let mut diagnostic = describe(rule, &report.nodes[group.nodes[0]], change);
+            let mut diagnostic = describe(rule, &report.nodes[group.node_indexes[0]], change);
             if change.class.counts_as_drift(report.deny_expected) {
                 diagnostic.level = Level::Error;
             }
             diagnostic
                 .help
-                .extend(DriftFix::new(report, &group.nodes, change).map(|fix| Help::from(fix.text())));
-            diagnostics
-                .push(diagnostic.on_nodes(group.nodes.iter().map(|index| report.nodes[*index].node.name())));
+                .extend(DriftFix::new(report, &group.node_indexes, change).map(|fix| Help::from(fix.text())));
+            diagnostics.push(
+                diagnostic.on_nodes(group.node_indexes.iter().map(|index| report.nodes[*index].node.name())),
+            );
         }
     }
     diagnostics
@@ -57,7 +58,9 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
 fn unchecked(report: &DriftReport<'_>, index: usize) -> Option<Diagnostic> {
     let NodeReport { node, outcome: Err(error), .. } = &report.nodes[index] else { return None };
     let mut diagnostic = Diagnostic::new(NOT_CHECKED, node.group_name().span, error.to_string());
-    diagnostic.help.extend(report.routes.get(index).map(|connection| Help::from(advice(error, connection))));
+    diagnostic
+        .help
+        .extend(report.connections.get(index).map(|connection| Help::from(advice(error, connection))));
     Some(diagnostic.on_nodes([node.name()]))
 }
 
@@ -71,8 +74,8 @@ fn accepted(report: &NodeReport<'_>) -> impl Iterator<Item = Diagnostic> {
 
 fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Diagnostic {
     let values = (change.class != ChangeClass::Unreadable)
-        .then(|| format!("wanted {}, live {}", wanted(change), live(change)));
-    let source = change.source.map(|source| source.to_string());
+        .then(|| format!("wanted {}, live {}", format_wanted_value(change), format_live_value(change)));
+    let source = change.drift_source.map(|source| source.to_string());
     let details: Vec<String> = values.into_iter().chain(change.note.clone()).chain(source).collect();
     let span = change.span.unwrap_or(report.node.group_name().span);
     Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")))

@@ -2,7 +2,7 @@
 
 use crate::change::{Action, Change, ComparedValue, NodeReport, PasswordArgument, ServerCommand, Subject};
 use crate::escape::escape_controls_inline;
-use crate::live::{LoginSource, PasswordSource, Route, renamed_commands};
+use crate::live::{ConnectionDetails, LoginSource, PasswordSource, renamed_commands};
 use crate::model::users::evaluate_rules;
 use crate::model::{AnyNode, SettingValue, User};
 use crate::render::client_binary;
@@ -33,22 +33,23 @@ pub(super) enum FixStep {
 impl DriftFix {
     /// The fix for a difference that some nodes of one deployment share.
     pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
-        let or_restart = |reason| vec![FixStep::Text(format!("{reason}; or {}", restart(report, nodes)))];
+        let or_restart =
+            |reason| vec![FixStep::Text(format!("{reason}; or {}", restart_instructions(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
             Action::Manual(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
             Action::Edit(help, syntax) => {
                 ("by-hand", vec![FixStep::Text(crate::report::help::render(help, *syntax))])
             }
-            Action::Restart => ("restart", vec![FixStep::Text(restart(report, nodes))]),
-            Action::Commands(commands) => match lines(report, nodes, commands) {
+            Action::Restart => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
+            Action::Commands(commands) => match shell_commands(report, nodes, commands) {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),
                 Err(reason) => ("by-hand", or_restart(reason)),
             },
-            Action::AfterCheck { risk, user: Some(user), commands } => {
-                let steps = after_check(report, nodes, risk, user, commands);
+            Action::Risky { risk, user: Some(user), commands } => {
+                let steps = risky_user_change_steps(report, nodes, risk, user, commands);
                 ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{risk}; then {reason}"))))
             }
-            Action::AfterCheck { risk, user: None, commands } => {
+            Action::Risky { risk, user: None, commands } => {
                 let then = commands
                     .first()
                     .map_or("restart the server".to_owned(), |command| format!("use {}", command.name()));
@@ -70,7 +71,7 @@ impl DriftFix {
 
 /// The steps for a risky change to an ACL user: first list its connected clients, then run the commands that may
 /// disconnect them.
-fn after_check(
+fn risky_user_change_steps(
     report: &DriftReport<'_>,
     nodes: &[usize],
     risk: &str,
@@ -78,20 +79,20 @@ fn after_check(
     commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
     let words = ["CLIENT", "LIST"].map(str::to_owned).to_vec();
-    let without_login = commands.iter().any(|command| command.without_login);
-    let list = ServerCommand { words, without_login, ..ServerCommand::default() };
+    let without_login = commands.iter().any(|command| command.skip_auth);
+    let list = ServerCommand { args: words, skip_auth: without_login, ..ServerCommand::default() };
     let clients = quote(&format!("user={user}")).map_err(|_| "use ACL SETUSER".to_owned())?.into_owned();
     let list_clients =
-        lines(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
+        shell_commands(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
     Ok(vec![
         FixStep::Text(format!("{risk}:")),
         FixStep::Commands(list_clients.collect()),
         FixStep::Text("then run:".to_owned()),
-        FixStep::Commands(lines(report, nodes, commands)?),
+        FixStep::Commands(shell_commands(report, nodes, commands)?),
     ])
 }
 
-fn restart(report: &DriftReport<'_>, nodes: &[usize]) -> String {
+fn restart_instructions(report: &DriftReport<'_>, nodes: &[usize]) -> String {
     let Some(node) = nodes.first().map(|index| &report.nodes[*index].node) else { return String::new() };
     let dir = match node {
         AnyNode::Server(deployment, _) => &deployment.service.install_dir,
@@ -107,7 +108,7 @@ fn restart(report: &DriftReport<'_>, nodes: &[usize]) -> String {
 }
 
 /// All commands for each node, or why they cannot be written.
-fn lines(
+fn shell_commands(
     report: &DriftReport<'_>,
     nodes: &[usize],
     commands: &[ServerCommand],
@@ -115,25 +116,29 @@ fn lines(
     let node_lines = |index: &usize| {
         let index = *index;
         let node = &report.nodes[index];
-        commands.iter().map(move |command| line(node, report.routes.get(index), command))
+        commands.iter().map(move |command| shell_command(node, report.connections.get(index), command))
     };
     nodes.iter().flat_map(node_lines).collect()
 }
 
-fn line(report: &NodeReport<'_>, connection: Option<&Route>, command: &ServerCommand) -> Result<String, String> {
+fn shell_command(
+    report: &NodeReport<'_>,
+    connection: Option<&ConnectionDetails>,
+    command: &ServerCommand,
+) -> Result<String, String> {
     let node = &report.node;
-    let name = command.words.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
+    let name = command.args.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
     let no_user = || format!("run this again with `--user` and a user who may run {name}: the spec has none");
     let connection = connection.ok_or_else(no_user)?;
     let line = match node {
         AnyNode::Server(deployment, _) => {
-            client_line(report, &deployment.users, &deployment.target, connection, command)
+            redis_cli_command(report, &deployment.users, &deployment.target, connection, command)
         }
-        AnyNode::Sentinel(set, _) => client_line(report, &set.users, &set.target, connection, command),
-        AnyNode::Memcached(..) if !connection.tls_options.is_empty() => {
-            return Err(format!("send it `{}` over TLS", command.words.join(" ")));
+        AnyNode::Sentinel(set, _) => redis_cli_command(report, &set.users, &set.target, connection, command),
+        AnyNode::Memcached(..) if !connection.tls_cli_args.is_empty() => {
+            return Err(format!("send it `{}` over TLS", command.args.join(" ")));
         }
-        AnyNode::Memcached(..) => memcached_line(connection, command),
+        AnyNode::Memcached(..) => netcat_command(connection, command),
     };
     let line = line.ok_or_else(no_user)?;
     // A line with control characters would look different in a terminal.
@@ -142,28 +147,28 @@ fn line(report: &NodeReport<'_>, connection: Option<&Route>, command: &ServerCom
 }
 
 /// Builds a redis-cli or valkey-cli command. Arguments are visible to all local users, so they contain no password.
-fn client_line(
+fn redis_cli_command(
     report: &NodeReport<'_>,
     users: &[User],
     target: &Target,
-    connection: &Route,
+    connection: &ConnectionDetails,
     command: &ServerCommand,
 ) -> Option<String> {
     let node = &report.node;
-    let login = login(report, users, target, connection.login.as_ref(), command)?;
+    let login = choose_login(report, users, target, connection.login.as_ref(), command)?;
     let address = connection.connect_address();
     let mut words = vec![client_binary(target.engine).to_owned(), "-h".to_owned(), address.host];
     words.extend(["-p".to_owned(), address.port.to_string()]);
     words.extend(login.user.into_iter().flat_map(|user| ["--user".to_owned(), user]));
-    words.extend(connection.tls_options.iter().cloned());
+    words.extend(connection.tls_cli_args.iter().cloned());
     words.extend(command.password.as_ref().map(|_| "-x".to_owned()));
-    let (first, rest) = command.words.split_first()?;
+    let (first, rest) = command.args.split_first()?;
     let names = renamed_commands(node.setting("rename-command"));
     words.push(names.get(&first.to_ascii_lowercase()).unwrap_or(first).clone());
     words.extend_from_slice(rest);
     let words: Option<Vec<_>> = words.iter().map(|word| quote(word).ok()).collect();
     let mut line = words?.join(" ");
-    if let Some(reference) = login.password.as_ref().filter(|_| !command.without_login) {
+    if let Some(reference) = login.password.as_ref().filter(|_| !command.skip_auth) {
         line = format!("REDISCLI_AUTH={} {line}", shell_expansion(reference)?);
     }
     if let Some(PasswordArgument { prefix, reference }) = &command.password {
@@ -196,7 +201,7 @@ struct CommandLogin {
 }
 
 /// A login that may run a command: the one given for this run, or else a user in the spec.
-fn login(
+fn choose_login(
     report: &NodeReport<'_>,
     users: &[User],
     target: &Target,
@@ -239,7 +244,7 @@ fn may_run(user: &User, target: &Target, command: &ServerCommand) -> bool {
     let rules = user.rules.iter().map(|rule| &rule.value);
     let permissions = evaluate_rules(rules, target, target.versions.first, true);
     let word =
-        |index: usize| command.words.get(index).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
+        |index: usize| command.args.get(index).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
     let can_log_in =
         user.plain_password().is_some() || (permissions.nopass && user.name.value == DEFAULT_USER);
     // The catalog does not list Sentinel commands.
@@ -248,9 +253,9 @@ fn may_run(user: &User, target: &Target, command: &ServerCommand) -> bool {
 }
 
 /// Builds a netcat command.
-fn memcached_line(connection: &Route, command: &ServerCommand) -> Option<String> {
+fn netcat_command(connection: &ConnectionDetails, command: &ServerCommand) -> Option<String> {
     let address = connection.connect_address();
     let host = quote(&address.host).ok()?.into_owned();
-    let command = quote(&command.words.join(" ")).ok()?.into_owned();
+    let command = quote(&command.args.join(" ")).ok()?.into_owned();
     Some(format!("printf '%s\\r\\n' {command} quit | nc {host} {}", address.port))
 }

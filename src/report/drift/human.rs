@@ -7,21 +7,23 @@ use crate::model::{AnyNode, Model};
 
 use super::advice::advice;
 use super::fix::DriftFix;
-use super::rows::{ALARM, BOLD, DriftRow, GREEN, RowDetail, TerminalText};
-use super::{DriftReport, HumanOptions, live, wanted};
-use crate::report::grouping::{SharedChanges, by_deployment, shared_changes};
+use super::rows::{BOLD, DriftRow, ERROR_STYLE, GREEN, RowDetail, TerminalText};
+use super::{DriftReport, HumanOptions, format_live_value, format_wanted_value};
+use crate::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
 
 /// If a difference affects every node of a deployment larger than this, "all N nodes" is printed without the names.
 const MAX_LISTED_NODES: usize = 8;
 
 pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
-    tables(report, &mut page, None, |change| change.class.counts_as_drift(report.deny_expected));
+    write_difference_tables(report, &mut page, None, |change| {
+        change.class.counts_as_drift(report.deny_expected)
+    });
     let listed =
         |change: &Change| is_expected(report, change) && (options.verbose || change.action.is_some());
-    tables(report, &mut page, Some("expected changes, not counted as drift"), listed);
-    unreadable(report, &mut page);
-    unchecked(report, &mut page);
+    write_difference_tables(report, &mut page, Some("expected changes, not counted as drift"), listed);
+    write_unreadable_items(report, &mut page);
+    write_unchecked_nodes(report, &mut page);
     page.blank_line();
     if report.nodes.iter().flat_map(NodeReport::differences).any(is_lost_at_restart) {
         let advice = "Commands change the running servers only. Run `start.sh --renew` on their hosts as well, so that the \
@@ -29,29 +31,29 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
         page.paragraph("", advice, anstyle::Style::new());
         page.blank_line();
     }
-    totals(report, &mut page, options.verbose);
+    write_totals(report, &mut page, options.verbose);
     page.text
 }
 
 /// Whether the next start might undo a suggested command, because it reads the value from a file.
 fn is_lost_at_restart(difference: &Change) -> bool {
-    let Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) = &difference.action else {
+    let Some(Action::Commands(commands) | Action::Risky { commands, .. }) = &difference.action else {
         return false;
     };
-    commands.iter().any(|command| matches!(command.words.first().map(String::as_str), Some("CONFIG" | "ACL")))
+    commands.iter().any(|command| matches!(command.args.first().map(String::as_str), Some("CONFIG" | "ACL")))
 }
 
 pub(super) fn unchecked_only(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
-    unreadable(report, &mut page);
-    unchecked(report, &mut page);
+    write_unreadable_items(report, &mut page);
+    write_unchecked_nodes(report, &mut page);
     page.text
 }
 
 /// Only the totals, unwrapped, for a CI log.
-pub(super) fn last_line(report: &DriftReport<'_>) -> String {
+pub(super) fn totals_line(report: &DriftReport<'_>) -> String {
     let mut page = TerminalText::new(HumanOptions { width: Some(usize::MAX), ..HumanOptions::default() });
-    totals(report, &mut page, true);
+    write_totals(report, &mut page, true);
     page.text
 }
 
@@ -61,14 +63,14 @@ fn is_expected(report: &DriftReport<'_>, difference: &Change) -> bool {
 }
 
 /// A table for each deployment, with the differences that `keep` selects.
-fn tables(
+fn write_difference_tables(
     report: &DriftReport<'_>,
     page: &mut TerminalText,
     heading: Option<&str>,
     keep: impl Fn(&Change) -> bool,
 ) {
     let mut heading = heading;
-    for (name, indexes) in by_deployment(report.deployment_names()) {
+    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
         let groups = shared_changes(|index| report.nodes[index].differences(), &indexes, &keep);
         if groups.is_empty() {
             continue;
@@ -79,10 +81,10 @@ fn tables(
             page.line(&heading);
         }
         let rows: Vec<Vec<DriftRow>> = groups.iter().map(|group| group_rows(report, group)).collect();
-        let columns = page.columns(rows.iter().flatten());
+        let columns = page.column_widths(rows.iter().flatten());
         page.title(&name, columns);
         for (group, rows) in groups.iter().zip(&rows) {
-            page.paragraph("  ", &nodes(report, group), BOLD);
+            page.paragraph("  ", &describe_nodes(report, group), BOLD);
             for row in rows {
                 page.row(row, columns);
             }
@@ -91,7 +93,7 @@ fn tables(
 }
 
 fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftRow> {
-    let fix = |change: &Change| DriftFix::new(report, &group.nodes, change);
+    let fix = |change: &Change| DriftFix::new(report, &group.node_indexes, change);
     let mut rows: Vec<DriftRow> = group.differences.iter().map(|change| row(change, fix(change))).collect();
     // One restart fixes them all, so mention it only after the last one.
     for index in 1..rows.len() {
@@ -105,26 +107,26 @@ fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftR
 
 fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
     let note = difference.note.clone().map(RowDetail::Text);
-    let source = difference.source.map(|source| RowDetail::Text(source.to_string()));
+    let source = difference.drift_source.map(|source| RowDetail::Text(source.to_string()));
     let fix = fix.map(|fix| RowDetail::Fix(fix.steps));
     DriftRow {
         subject: difference.subject.to_string(),
-        wanted: wanted(difference),
-        live: live(difference),
+        wanted: format_wanted_value(difference),
+        live: format_live_value(difference),
         details: note.into_iter().chain(source).chain(fix).collect(),
     }
 }
 
 /// The names of the nodes in a group.
-fn nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
-    if let [index] = group.nodes[..] {
+fn describe_nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
+    if let [index] = group.node_indexes[..] {
         return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
     }
     let ids: Vec<String> =
-        group.nodes.iter().map(|index| report.nodes[*index].node.id().to_string()).collect();
+        group.node_indexes.iter().map(|index| report.nodes[*index].node.id().to_string()).collect();
     let count = ids.len();
     let all = group
-        .nodes
+        .node_indexes
         .first()
         .is_some_and(|index| deployment_size(report.model, &report.nodes[*index].node) == count);
     match all {
@@ -140,17 +142,17 @@ fn deployment_size(model: &Model, node: &AnyNode<'_>) -> usize {
 }
 
 fn address(report: &DriftReport<'_>, index: usize) -> String {
-    let Some(connection) = report.routes.get(index) else { return String::new() };
-    match &connection.via {
+    let Some(connection) = report.connections.get(index) else { return String::new() };
+    match &connection.address_override {
         Some(via) => format!("{} via {via}", connection.address),
         None => connection.address.to_string(),
     }
 }
 
 /// What could not be read on nodes that were reached.
-fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
+fn write_unreadable_items(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut heading = Some("could not be read or compared");
-    for (name, indexes) in by_deployment(report.deployment_names()) {
+    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
         for group in shared_changes(
             |index| report.nodes[index].differences(),
             &indexes,
@@ -158,10 +160,10 @@ fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
         ) {
             if let Some(heading) = heading.take() {
                 page.blank_line();
-                let heading = page.paint(ALARM, heading);
+                let heading = page.paint(ERROR_STYLE, heading);
                 page.line(&heading);
             }
-            page.paragraph("  ", &format!("{name}: {}", nodes(report, &group)), BOLD);
+            page.paragraph("  ", &format!("{name}: {}", describe_nodes(report, &group)), BOLD);
             for change in group.differences {
                 let note = change.note.as_deref().unwrap_or("unknown");
                 page.paragraph("    ", &format!("{}: {note}", change.subject), anstyle::Style::new());
@@ -171,7 +173,7 @@ fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
 }
 
 /// Nodes that could not be checked, a line each. Advice follows the last of the nodes that it applies to.
-fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
+fn write_unchecked_nodes(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut last_advice: Option<String> = None;
     let mut first = true;
     let print = |page: &mut TerminalText, advice: Option<String>| {
@@ -183,10 +185,10 @@ fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
         let Err(error) = outcome else { continue };
         if std::mem::take(&mut first) {
             page.blank_line();
-            let heading = page.paint(ALARM, "could not be checked");
+            let heading = page.paint(ERROR_STYLE, "could not be checked");
             page.line(&heading);
         }
-        let advice = report.routes.get(index).map(|connection| advice(error, connection));
+        let advice = report.connections.get(index).map(|connection| advice(error, connection));
         if last_advice.is_some() && last_advice != advice {
             print(page, last_advice.take());
         }
@@ -198,42 +200,46 @@ fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
 }
 
 /// The last line of a report.
-fn totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool) {
+fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool) {
     let counts = report.totals();
     let mut extras = new_primaries(report);
-    if counts.expected > 0 {
+    if counts.expected_changes > 0 {
         let differences = report.nodes.iter().flat_map(NodeReport::differences);
         let mut unlisted =
             differences.filter(|change| is_expected(report, change) && change.action.is_none());
         let hint = if !verbose && unlisted.next().is_some() { " (`--verbose` lists all)" } else { "" };
-        extras.push(format!("{}{hint}", pluralize(counts.expected, "expected change")));
+        extras.push(format!("{}{hint}", pluralize(counts.expected_changes, "expected change")));
     }
-    if let Some(baseline) = report.baseline.filter(|_| counts.accepted > 0) {
-        extras.push(format!("{} accepted in {}", pluralize(counts.accepted, "difference"), baseline.name));
+    if let Some(baseline) = report.baseline.filter(|_| counts.accepted_differences > 0) {
+        extras.push(format!(
+            "{} accepted in {}",
+            pluralize(counts.accepted_differences, "difference"),
+            baseline.name
+        ));
     }
-    let compared = pluralize(counts.nodes - counts.unobserved, "node");
-    if counts.drift + counts.unknown() == 0 {
+    let compared = pluralize(counts.nodes - counts.unchecked_nodes, "node");
+    if counts.differences + counts.unchecked_or_unreadable() == 0 {
         let line = std::iter::once(format!("no drift: {compared} compared")).chain(extras);
         page.paragraph("", &line.collect::<Vec<_>>().join("; "), GREEN);
         return;
     }
     let mut parts = Vec::new();
-    if counts.drift > 0 {
-        let nodes = pluralize(counts.drifted, "node");
-        parts.push(format!("{} on {nodes}", pluralize(counts.drift, "difference")));
-    } else if counts.unobserved < counts.nodes {
+    if counts.differences > 0 {
+        let nodes = pluralize(counts.drifted_nodes, "node");
+        parts.push(format!("{} on {nodes}", pluralize(counts.differences, "difference")));
+    } else if counts.unchecked_nodes < counts.nodes {
         parts.push(format!("no drift on {compared}"));
     }
-    if counts.unreadable > 0 {
-        parts.push(format!("could not compare {}", pluralize(counts.unreadable, "item")));
+    if counts.unreadable_items > 0 {
+        parts.push(format!("could not compare {}", pluralize(counts.unreadable_items, "item")));
     }
     let all = pluralize(counts.nodes, "node");
-    if counts.unobserved > 0 {
-        parts.push(format!("could not check {} of {all}", counts.unobserved));
+    if counts.unchecked_nodes > 0 {
+        parts.push(format!("could not check {} of {all}", counts.unchecked_nodes));
     }
     let line = [parts, extras].concat().join(", ");
-    let line = if counts.unobserved > 0 { line } else { format!("{all}: {line}") };
-    page.paragraph("", &line, ALARM);
+    let line = if counts.unchecked_nodes > 0 { line } else { format!("{all}: {line}") };
+    page.paragraph("", &line, ERROR_STYLE);
 }
 
 /// Servers that became the primary of their deployment, through a failover or by hand.

@@ -35,20 +35,20 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
         }),
         summary: DriftSummaryJson {
             nodes: totals.nodes,
-            unobserved: totals.unobserved,
-            drifted: totals.drifted,
-            drift: totals.drift,
-            moved: totals.expected,
-            unreadable: totals.unreadable,
-            accepted: totals.accepted,
+            unobserved: totals.unchecked_nodes,
+            drifted: totals.drifted_nodes,
+            drift: totals.differences,
+            moved: totals.expected_changes,
+            unreadable: totals.unreadable_items,
+            accepted: totals.accepted_differences,
         },
     };
-    json::text(&document)
+    json::to_pretty_json(&document)
 }
 
 fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
     let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
-    let connection = report.routes.get(index);
+    let connection = report.connections.get(index);
     let error = outcome.as_ref().err().map(|error| ErrorJson {
         kind: error.kind().name(),
         message: error.to_string(),
@@ -59,7 +59,7 @@ fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
         node: node.id().to_string(),
         host: &report.model.host(node.host()).name.value,
         address: connection.map(|connection| connection.address.to_string()),
-        via: connection.and_then(|connection| connection.via.as_ref()).map(ToString::to_string),
+        via: connection.and_then(|connection| connection.address_override.as_ref()).map(ToString::to_string),
         observed: outcome.is_ok(),
         error,
         differences: report.nodes[index]
@@ -80,7 +80,7 @@ fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) ->
         live: value(&change.live),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
         note: change.note.as_deref(),
-        standing: change.source.map(DriftSource::name),
+        standing: change.drift_source.map(DriftSource::name),
         place: change.span.map(|span| location(report.sources, span)),
     }
 }

@@ -5,7 +5,7 @@ use anstyle::{AnsiColor, Style};
 use unicode_width::UnicodeWidthStr;
 
 use crate::escape::escape_controls_inline;
-use crate::report::table::{prefix, wrap};
+use crate::report::table::{prefix_within_width, wrap};
 
 use super::HumanOptions;
 use super::fix::FixStep;
@@ -28,7 +28,7 @@ const FIX_CONTINUATION: &str = "     ";
 pub(in crate::report) const BOLD: Style = Style::new().bold();
 pub(in crate::report) const RED: Style = AnsiColor::Red.on_default();
 pub(in crate::report) const GREEN: Style = AnsiColor::Green.on_default();
-pub(in crate::report) const ALARM: Style = AnsiColor::BrightRed.on_default().bold();
+pub(in crate::report) const ERROR_STYLE: Style = AnsiColor::BrightRed.on_default().bold();
 
 /// One difference.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,7 +108,7 @@ impl TerminalText {
     }
 
     /// Computes the column widths from the rows that fit on one line. Wider rows are printed on several lines instead.
-    pub(super) fn columns<'r>(&self, rows: impl Iterator<Item = &'r DriftRow> + Clone) -> ColumnWidths {
+    pub(super) fn column_widths<'r>(&self, rows: impl Iterator<Item = &'r DriftRow> + Clone) -> ColumnWidths {
         let all = self.measure_columns(rows.clone());
         self.measure_columns(rows.filter(|row| self.fits(row, all)))
     }
@@ -193,7 +193,7 @@ fn elide_middle(text: &str) -> String {
         return text.to_owned();
     }
     let half = MAX_VALUE_WIDTH / 2;
-    let head = prefix(text, half);
+    let head = prefix_within_width(text, half);
     let tail: Vec<char> = text.chars().rev().take(half).collect();
     format!("{head} … {}", tail.into_iter().rev().collect::<String>())
 }

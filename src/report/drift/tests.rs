@@ -64,13 +64,13 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         action: None,
         span: None,
         note: None,
-        source: None,
+        drift_source: None,
         allows_anonymous_access: false,
     }
 }
 
 fn command(words: &str) -> ServerCommand {
-    ServerCommand { words: words.split(' ').map(str::to_owned).collect(), ..ServerCommand::default() }
+    ServerCommand { args: words.split(' ').map(str::to_owned).collect(), ..ServerCommand::default() }
 }
 
 /// A spec, and what was found on some of its nodes.
@@ -94,7 +94,7 @@ impl Fixture {
         let mut memory = setting("maxmemory", ChangeClass::Changed, "4gb", "2gb");
         memory.action = Some(Action::Commands(vec![command("CONFIG SET maxmemory 4gb")]));
         memory.span = span_of("maxmemory =");
-        memory.source = Some(DriftSource::RunningOnly);
+        memory.drift_source = Some(DriftSource::RunningOnly);
         let mut databases = setting("databases", ChangeClass::NotInSpec, "16", "32");
         databases.action = Some(Action::Restart);
         let mut io = setting("io-threads", ChangeClass::NotInSpec, "1", "4");
@@ -103,7 +103,7 @@ impl Fixture {
             "~session:* ~cart:* resetchannels -@all +@read +client|setname +client|id +cluster|slots -keys";
         let user = Change {
             subject: Subject::User("app".to_owned()),
-            action: Some(Action::AfterCheck {
+            action: Some(Action::Risky {
                 risk: "clients that use it may lose their login or rights. See who they are".to_owned(),
                 user: Some("app".to_owned()),
                 commands: vec![command(&format!("ACL SETUSER app resetkeys -@all {rules}"))],
@@ -126,7 +126,7 @@ impl Fixture {
         };
         let title = setting("proc-title-template", ChangeClass::NotInSpec, "{title}", "a\u{1b}[2Jb");
         let save = Change {
-            source: Some(DriftSource::Rewritten),
+            drift_source: Some(DriftSource::Rewritten),
             action: Some(Action::Commands(vec![command("CONFIG REWRITE")])),
             ..setting("save", ChangeClass::AtRestart, "", "900 1")
         };
@@ -150,7 +150,7 @@ impl Fixture {
             ("sessions/cache-b1", Ok(vec![failover, memory.clone(), secret])),
             ("sessions/cache-c1", Ok(vec![memory, save, title])),
             ("queue/cache-a1", Ok(vec![unreadable])),
-            ("catalog/cache-a1", Err(Error::WrongLogin(wrongpass.to_owned()))),
+            ("catalog/cache-a1", Err(Error::WrongPass(wrongpass.to_owned()))),
             ("catalog/cache-b1", Err(Error::NoConnection("Connection refused".to_owned()))),
         ]);
         fixture
@@ -166,13 +166,13 @@ impl Fixture {
             })
             .collect();
         let password = PasswordSource::Spec(SecretRef::Env("CATALOG_PASSWORD".to_owned()));
-        let route = |node: &AnyNode<'_>| Route {
+        let route = |node: &AnyNode<'_>| ConnectionDetails {
             address: crate::live::declared_address(model, node),
-            via: (node.group_dir() == "queue").then(|| "127.0.0.1:16380".parse().unwrap()),
+            address_override: (node.group_dir() == "queue").then(|| "127.0.0.1:16380".parse().unwrap()),
             login: Some(LoginSource { user: None, password: password.clone() }),
-            tls_options: Vec::new(),
+            tls_cli_args: Vec::new(),
         };
-        let routes: Vec<Route> = reports.iter().map(|report| route(&report.node)).collect();
+        let routes: Vec<ConnectionDetails> = reports.iter().map(|report| route(&report.node)).collect();
         let mut sources = Sources::default();
         let id = sources.add("baseline.toml", "format = 1\n[[accept]]\nnodes = [\"queue/cache-a1\"]\n");
         let diagnostics = [Diagnostic::new(
@@ -186,7 +186,7 @@ impl Fixture {
             model,
             sources: &self.compiled.sources,
             nodes: &reports,
-            routes: &routes,
+            connections: &routes,
             version_warnings: &[],
             baseline: (!self.accepted.is_empty()).then_some(baseline),
             deny_expected,

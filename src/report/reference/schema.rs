@@ -12,8 +12,8 @@ use super::modules;
 use super::settings::Dialect;
 use crate::diagnostic::{Rule, RuleGroup};
 use crate::servers::catalog::Catalog;
-use crate::spec::shape::{Field, Form, Presence, Record, Shape, join_doc_lines};
-use crate::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET, WatchSpec};
+use crate::spec::shape::{Field, Presence, Record, ScalarSyntax, Shape, join_doc_lines};
+use crate::spec::{EXTENDS, MonitorSpec, NAME_PATTERN, Spec, UNSET};
 
 /// The name of the definition of a secret reference.
 const SECRET_REF: &str = "reference-to-a-secret";
@@ -46,7 +46,7 @@ pub fn schema(learned: &[Catalog]) -> String {
     format!("{root:#}\n")
 }
 
-pub(super) fn reference(name: &str) -> Value {
+pub(super) fn definition_ref(name: &str) -> Value {
     json!({ "$ref": format!("#/definitions/{name}") })
 }
 
@@ -54,7 +54,7 @@ pub(super) fn reference(name: &str) -> Value {
 fn value_definitions() -> [(String, Value); 2] {
     let overridden = json!({ "type": "object", "required": ["override"], "maxProperties": 1 });
     let scalar = json!({ "anyOf": [{ "type": ["string", "number", "boolean"] }, overridden] });
-    let secret = json!({ "anyOf": [reference(SECRET_REF), { "enum": [""] }, overridden] });
+    let secret = json!({ "anyOf": [definition_ref(SECRET_REF), { "enum": [""] }, overridden] });
     [(SCALAR_SETTING.to_owned(), scalar), (SECRET_SETTING.to_owned(), secret)]
 }
 
@@ -88,23 +88,25 @@ impl SchemaBuilder {
     fn shape(&mut self, shape: &Shape, context: SchemaContext) -> Value {
         match shape {
             Shape::Scalar(scalar) => any_of(&scalar.forms.iter().map(form).collect::<Vec<_>>()),
-            Shape::Words(words) => {
+            Shape::Keywords(words) => {
                 let (words, docs): (Vec<_>, Vec<_>) =
-                    words.words.iter().map(|(word, doc)| (*word, join_doc_lines(doc))).unzip();
+                    words.keywords.iter().map(|(word, doc)| (*word, join_doc_lines(doc))).unzip();
                 json!({ "enum": words, "x-taplo": { "docs": { "enumValues": docs } } })
             }
-            Shape::Record(record) | Shape::OneKey(record) | Shape::WithSentinelSettings(record) => {
+            Shape::Record(record) | Shape::ExactlyOneKey(record) | Shape::WithSentinelSettings(record) => {
                 self.record(shape, record, context)
             }
             Shape::List(item) => {
                 let items = self.shape(item, SchemaContext { in_list: true, ..context });
                 json!({ "type": "array", "items": items })
             }
-            Shape::Names(item) => self.names(item, context),
+            Shape::NameMap(item) => self.named_entries_table(item, context),
             Shape::Lints(item) => self.lints(item, context),
-            Shape::Config => reference(&context.dialect.unwrap_or(Dialect::Any).settings()),
+            Shape::Config => {
+                definition_ref(&context.dialect.unwrap_or(Dialect::Any).settings_definition_name())
+            }
             Shape::KernelSettings => self.kernel_settings(),
-            Shape::Either(shapes) => {
+            Shape::AnyOf(shapes) => {
                 any_of(&shapes.iter().map(|shape| self.shape(shape, context)).collect::<Vec<_>>())
             }
         }
@@ -118,27 +120,27 @@ impl SchemaBuilder {
         if !self.definitions.contains_key(&name) {
             let mut table = self.table(record, context, &[]);
             match shape {
-                Shape::OneKey(_) if context.in_list => {
+                Shape::ExactlyOneKey(_) if context.in_list => {
                     merge(
                         &mut table,
                         json!({ "oneOf": [{ "required": ["env"] }, { "required": ["file"] }] }),
                     );
                 }
-                Shape::OneKey(_) => {
+                Shape::ExactlyOneKey(_) => {
                     merge(&mut table, json!({ "not": { "required": ["env", "file"] } }));
                 }
                 Shape::WithSentinelSettings(_) => {
                     if let Value::Object(table) = &mut table {
                         table.remove("additionalProperties");
                     }
-                    Dialect::Watch.add_settings_to(&mut table);
+                    Dialect::Monitor.add_settings_to(&mut table);
                 }
                 _ => {}
             }
             merge(&mut table, modules::deployment_condition(record, context.dialect));
             self.definitions.insert(name.clone(), table);
         }
-        reference(&name)
+        definition_ref(&name)
     }
 
     /// A table with the keys of a record.
@@ -146,7 +148,7 @@ impl SchemaBuilder {
         let mut properties = Map::new();
         for field in record.fields.iter().chain(extra.iter().copied()) {
             // The name of a table of deployments decides which settings they have.
-            let dialect = context.dialect.or_else(|| dialect(field.key));
+            let dialect = context.dialect.or_else(|| dialect_for_key(field.key));
             properties.insert(field.key.to_owned(), self.field(field, SchemaContext { dialect, ..context }));
         }
         if !context.in_list {
@@ -156,7 +158,7 @@ impl SchemaBuilder {
             "type": "object",
             "description": join_doc_lines(record.doc),
             "properties": properties,
-            "additionalProperties": reference(NO_SUCH_KEY),
+            "additionalProperties": definition_ref(NO_SUCH_KEY),
         });
         let required = record.fields.iter().filter(|field| field.presence == Presence::Required);
         let required: Vec<&str> = required.map(|field| field.key).collect();
@@ -189,10 +191,10 @@ impl SchemaBuilder {
             let list = self.field(&UNSET, SchemaContext::default());
             self.definitions.insert(UNSET.key.to_owned(), list);
         }
-        reference(UNSET.key)
+        definition_ref(UNSET.key)
     }
 
-    fn names(&mut self, item: &Shape, context: SchemaContext) -> Value {
+    fn named_entries_table(&mut self, item: &Shape, context: SchemaContext) -> Value {
         let item = self.shape(item, context);
         json!({
             "type": "object",
@@ -216,28 +218,28 @@ impl SchemaBuilder {
                 properties.insert(rule.name.to_owned(), lint);
             }
             properties.insert(UNSET.key.to_owned(), self.unset());
-            let table = json!({ "type": "object", "properties": properties, "additionalProperties": reference(NO_SUCH_KEY) });
+            let table = json!({ "type": "object", "properties": properties, "additionalProperties": definition_ref(NO_SUCH_KEY) });
             self.definitions.insert(LINTS.to_owned(), table);
         }
-        reference(LINTS)
+        definition_ref(LINTS)
     }
 
     fn kernel_settings(&mut self) -> Value {
-        let value = json!({ "anyOf": [{ "type": ["integer", "string"] }, reference(KERNEL_SETTINGS)] });
+        let value = json!({ "anyOf": [{ "type": ["integer", "string"] }, definition_ref(KERNEL_SETTINGS)] });
         let table = json!({
             "type": "object",
             "properties": { UNSET.key: self.unset() },
             "additionalProperties": value,
         });
         self.definitions.insert(KERNEL_SETTINGS.to_owned(), table);
-        reference(KERNEL_SETTINGS)
+        definition_ref(KERNEL_SETTINGS)
     }
 }
 
 /// The spec's own keys, such as `quorum`, that appear in the same table as this dialect's server settings.
 fn sibling_keys(dialect: Dialect) -> Vec<&'static str> {
     match dialect {
-        Dialect::Watch => WatchSpec::RECORD.fields.iter().map(|field| field.key).collect(),
+        Dialect::Monitor => MonitorSpec::RECORD.fields.iter().map(|field| field.key).collect(),
         _ => Vec::new(),
     }
 }
@@ -257,13 +259,13 @@ fn with_description(about: &str, mut schema: Value) -> Value {
 }
 
 /// The dialect of the deployments under a top-level key.
-pub(super) fn dialect(key: &str) -> Option<Dialect> {
+pub(super) fn dialect_for_key(key: &str) -> Option<Dialect> {
     let engine = key.parse().ok().map(Dialect::Engine);
     engine.or_else(|| (key == "sentinels").then_some(Dialect::Sentinel))
 }
 
 fn definition_name(record: &Record, context: SchemaContext) -> String {
-    let words: Vec<&str> = record.what.split(' ').collect();
+    let words: Vec<&str> = record.expecting.split(' ').collect();
     let base_name = match words.as_slice() {
         ["a" | "an", rest @ ..] => rest.join("-"),
         all => all.join("-"),
@@ -283,7 +285,7 @@ fn contains_config(shape: &Shape) -> bool {
     match shape {
         Shape::Config => true,
         Shape::Record(record) => record.fields.iter().any(|field| contains_config(&(field.shape)())),
-        Shape::Names(item) | Shape::List(item) => contains_config(item),
+        Shape::NameMap(item) | Shape::List(item) => contains_config(item),
         _ => false,
     }
 }
@@ -307,15 +309,15 @@ fn any_of(schemas: &[Value]) -> Value {
     Value::Object(all)
 }
 
-fn form(form: &Form) -> Value {
+fn form(form: &ScalarSyntax) -> Value {
     match *form {
-        Form::Bool => json!({ "type": "boolean" }),
-        Form::Integer(i64::MIN, i64::MAX) => json!({ "type": "integer" }),
-        Form::Integer(min, i64::MAX) => json!({ "type": "integer", "minimum": min }),
-        Form::Integer(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
-        Form::Text(None) => json!({ "type": "string", "minLength": 1 }),
-        Form::Text(Some(pattern)) => json!({ "type": "string", "pattern": pattern }),
-        Form::Date => json!({ "type": "string", "format": "date" }),
+        ScalarSyntax::Bool => json!({ "type": "boolean" }),
+        ScalarSyntax::Integer(i64::MIN, i64::MAX) => json!({ "type": "integer" }),
+        ScalarSyntax::Integer(min, i64::MAX) => json!({ "type": "integer", "minimum": min }),
+        ScalarSyntax::Integer(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
+        ScalarSyntax::Text(None) => json!({ "type": "string", "minLength": 1 }),
+        ScalarSyntax::Text(Some(pattern)) => json!({ "type": "string", "pattern": pattern }),
+        ScalarSyntax::Date => json!({ "type": "string", "format": "date" }),
     }
 }
 
@@ -325,8 +327,8 @@ fn description(field: &Field) -> String {
     if field.presence == Presence::Required {
         text.push_str(" Required, in one of the layers.");
     }
-    if let Shape::Words(words) = (field.shape)() {
-        for (word, doc) in words.words {
+    if let Shape::Keywords(words) = (field.shape)() {
+        for (word, doc) in words.keywords {
             // Writing to a String cannot fail.
             let _ = write!(text, " `{word}`: {}", join_doc_lines(doc));
         }

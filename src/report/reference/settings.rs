@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::schema::{NO_SUCH_KEY, merge, reference};
+use super::schema::{NO_SUCH_KEY, definition_ref, merge};
 use super::value_hint::ValueHint;
 use crate::report::catalog::{VersionScope, directive_hover, option_hover, sentinel_hover};
 use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelRepeat, SentinelScope};
@@ -25,7 +25,7 @@ pub(super) enum Dialect {
     Any,
     /// Sentinel's settings for one monitored primary, for Redis and Valkey. They share a table with the spec's own
     /// keys, such as `quorum`.
-    Watch,
+    Monitor,
 }
 
 #[derive(Debug, Clone)]
@@ -47,7 +47,7 @@ impl Dialect {
         Dialect::Engine(Engine::Memcached),
         Dialect::Sentinel,
         Dialect::Any,
-        Dialect::Watch,
+        Dialect::Monitor,
     ];
 
     /// The prefix of the definitions that depend on it.
@@ -56,53 +56,53 @@ impl Dialect {
             Dialect::Engine(engine) => engine.name(),
             Dialect::Sentinel => "sentinel",
             Dialect::Any => "any",
-            Dialect::Watch => "watch",
+            Dialect::Monitor => "watch",
         }
     }
 
     /// The name of the definition of a table of its settings.
-    pub(super) fn settings(self) -> String {
+    pub(super) fn settings_definition_name(self) -> String {
         format!("{}-settings", self.prefix())
     }
 
-    /// The name of the definition that only allows settings from the catalog; `None` if [`Dialect::settings`] is
+    /// The name of the definition that only allows settings from the catalog; `None` if [`Dialect::settings_definition_name`] is
     /// just as strict.
-    pub(super) fn known_names(self) -> Option<String> {
+    pub(super) fn known_settings_definition_name(self) -> Option<String> {
         self.allows_module_settings().then(|| format!("{}-known", self.prefix()))
     }
 
-    fn suggestions(self) -> String {
+    fn suggestions_definition_name(self) -> String {
         format!("{}-suggestions", self.prefix())
     }
 
-    fn constraints(self) -> String {
+    fn constraints_definition_name(self) -> String {
         format!("{}-constraints", self.prefix())
     }
 
     /// Whether modules can add unknown settings.
     fn allows_module_settings(self) -> bool {
-        !matches!(self, Dialect::Engine(Engine::Memcached) | Dialect::Watch)
+        !matches!(self, Dialect::Engine(Engine::Memcached) | Dialect::Monitor)
     }
 
     /// The pattern for names that cannot be listed: servers accept any case, and most module settings contain a dot.
     fn unlisted_names_pattern(self) -> Option<&'static str> {
         match self {
             Dialect::Engine(Engine::Memcached) => None,
-            Dialect::Watch => Some("[A-Z]"),
+            Dialect::Monitor => Some("[A-Z]"),
             _ => Some("[A-Z.]"),
         }
     }
 
-    fn all(self, learned: &[Catalog]) -> SchemaSettings {
+    fn all_settings(self, learned: &[Catalog]) -> SchemaSettings {
         match self {
-            Dialect::Engine(Engine::Memcached) => options(),
+            Dialect::Engine(Engine::Memcached) => memcached_settings(),
             Dialect::Engine(engine) => engine_settings(engine, learned),
             Dialect::Sentinel => {
                 let shared = [Engine::Redis, Engine::Valkey].map(|engine| engine_settings(engine, learned));
                 union(shared.into_iter().chain([sentinel_settings(SentinelScope::Global)]))
             }
-            Dialect::Any => union(Engine::ALL.map(|engine| Dialect::Engine(engine).all(learned))),
-            Dialect::Watch => sentinel_settings(SentinelScope::Primary),
+            Dialect::Any => union(Engine::ALL.map(|engine| Dialect::Engine(engine).all_settings(learned))),
+            Dialect::Monitor => sentinel_settings(SentinelScope::Primary),
         }
     }
 
@@ -112,12 +112,12 @@ impl Dialect {
         sibling_keys: &[&'static str],
         learned: &[Catalog],
     ) -> Vec<(String, Value)> {
-        let all = self.all(learned);
+        let all = self.all_settings(learned);
         let names: Vec<&str> =
             all.keys().copied().chain(sibling_keys.iter().copied()).chain([UNSET.key]).collect();
         let names: Map<String, Value> =
             names.into_iter().map(|name| (name.to_owned(), true.into())).collect();
-        let mut closed = json!({ "properties": names, "additionalProperties": reference(NO_SUCH_KEY) });
+        let mut closed = json!({ "properties": names, "additionalProperties": definition_ref(NO_SUCH_KEY) });
         if let Some(pattern) = self.unlisted_names_pattern() {
             closed["patternProperties"] = json!({ pattern: true });
         }
@@ -125,7 +125,7 @@ impl Dialect {
             all.iter().filter_map(|(name, setting)| Some(((*name).to_owned(), setting.hint.constraint()?)));
         let mut constraints = json!({ "properties": constraints.collect::<Map<_, _>>() });
         let mut definitions = Vec::new();
-        match self.known_names() {
+        match self.known_settings_definition_name() {
             Some(name) => definitions.push((name, closed)),
             None => {
                 merge(&mut closed["properties"], constraints["properties"].take());
@@ -135,28 +135,33 @@ impl Dialect {
         let suggestions = all.iter().filter(|(_, setting)| setting.is_current_name);
         let suggestions =
             suggestions.map(|(name, setting)| ((*name).to_owned(), self.suggestion(name, setting)));
-        definitions.push((self.suggestions(), json!({ "properties": suggestions.collect::<Map<_, _>>() })));
-        definitions.push((self.constraints(), constraints));
+        definitions.push((
+            self.suggestions_definition_name(),
+            json!({ "properties": suggestions.collect::<Map<_, _>>() }),
+        ));
+        definitions.push((self.constraints_definition_name(), constraints));
         let mut table = json!({
             "type": "object",
-            "properties": { UNSET.key: reference(UNSET.key) },
+            "properties": { UNSET.key: definition_ref(UNSET.key) },
         });
         self.add_settings_to(&mut table);
-        definitions.push((self.settings(), table));
+        definitions.push((self.settings_definition_name(), table));
         definitions
     }
 
     fn suggestion(self, name: &str, setting: &SchemaSetting) -> Value {
         match setting.defined_by.map(Dialect::Engine).filter(|engine| *engine != self) {
-            Some(engine) => reference(&format!("{}/properties/{name}", engine.suggestions())),
+            Some(engine) => {
+                definition_ref(&format!("{}/properties/{name}", engine.suggestions_definition_name()))
+            }
             None => setting.hint.suggestion(&setting.hover_text),
         }
     }
 
     pub(super) fn add_settings_to(self, table: &mut Value) {
-        table["anyOf"] = json!([reference(&self.suggestions()), { "type": "object" }]);
+        table["anyOf"] = json!([definition_ref(&self.suggestions_definition_name()), { "type": "object" }]);
         table["if"] = json!({});
-        table["then"] = reference(&self.constraints());
+        table["then"] = definition_ref(&self.constraints_definition_name());
     }
 }
 
@@ -211,7 +216,7 @@ fn catalog_settings(catalog: Catalog) -> SchemaSettings {
     all
 }
 
-fn options() -> SchemaSettings {
+fn memcached_settings() -> SchemaSettings {
     let Some(scope) = VersionScope::all(Engine::Memcached) else { return SchemaSettings::new() };
     let settings = memcached::options().iter().filter_map(|option| {
         let setting = SchemaSetting {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::schema::{SCALAR_SETTING, SECRET_SETTING, reference};
+use super::schema::{SCALAR_SETTING, SECRET_SETTING, definition_ref};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelDirective, SentinelRepeat};
 use crate::servers::catalog::{Directive, SpecialSyntax, ValueKind};
@@ -105,12 +105,12 @@ impl ValueHint {
     /// The schema for validation. Scalar types are interchangeable, because a spec may write `"yes"` or `"10"`.
     pub(super) fn constraint(&self) -> Option<Value> {
         if self.is_secret {
-            Some(reference(SECRET_SETTING))
+            Some(definition_ref(SECRET_SETTING))
         } else if self.types.is_empty() {
             // Redis ignores case, so only lowercase strings are checked. `pattern` accepts all other JSON types.
             Some(json!({ "anyOf": [{ "enum": self.enum_values }, { "pattern": "[A-Z]" }] }))
         } else {
-            (!self.types.contains("array")).then(|| reference(SCALAR_SETTING))
+            (!self.types.contains("array")).then(|| definition_ref(SCALAR_SETTING))
         }
     }
 }

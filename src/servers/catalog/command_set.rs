@@ -29,7 +29,7 @@ impl CommandSet {
     }
 
     /// Adds or removes all commands of another set.
-    pub(crate) fn set_all(&mut self, other: &CommandSet, present: bool) {
+    pub(crate) fn insert_or_remove_all(&mut self, other: &CommandSet, present: bool) {
         if present && self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
         }
@@ -43,7 +43,7 @@ impl CommandSet {
     }
 
     /// Unlike `==`, this ignores trailing zero words.
-    pub(crate) fn is_same(&self, other: &CommandSet) -> bool {
+    pub(crate) fn has_same_commands(&self, other: &CommandSet) -> bool {
         self.is_superset(other) && other.is_superset(self)
     }
 
@@ -134,14 +134,14 @@ mod tests {
     #[test]
     fn sets_of_different_length_can_be_combined() {
         let mut commands = set(&[1, 64]);
-        commands.set_all(&set(&[2, 300]), true);
+        commands.insert_or_remove_all(&set(&[2, 300]), true);
         assert_eq!(commands.indexes().collect::<Vec<_>>(), [1, 2, 64, 300]);
         assert!(
             commands.is_superset(&set(&[64, 300]))
                 && !commands.is_superset(&set(&[3]))
                 && !set(&[1]).is_superset(&commands)
         );
-        commands.set_all(&set(&[1, 2, 64, 300, 900]), false);
+        commands.insert_or_remove_all(&set(&[1, 2, 64, 300, 900]), false);
         assert!(commands.is_empty() && !commands.contains(900));
         commands.remove(5000);
     }

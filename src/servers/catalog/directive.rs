@@ -47,13 +47,13 @@ pub struct DirectiveProperties {
     #[serde(default = "default_true")]
     pub runtime: bool,
     #[serde(default)]
-    pub shown: Visibility,
+    pub shown: ConfigGetVisibility,
     #[serde(default)]
-    pub repeat: Repeat,
+    pub repeat: RepeatBehavior,
     /// The build feature that it needs; see [`DirectiveProperties::without_feature`].
     pub needs: Option<Feature>,
     #[serde(default, rename = "without")]
-    pub without_feature: WithoutFeature,
+    pub without_feature: MissingFeatureBehavior,
     /// Whether it still works, but is no longer recommended.
     #[serde(default)]
     pub deprecated: bool,
@@ -95,7 +95,7 @@ pub enum ValueKind {
         #[serde(default)]
         empty_is_unset: bool,
         /// An additional check by the server.
-        rule: Option<TextRule>,
+        rule: Option<StringValidator>,
         /// The maximum length in bytes, if the server has a limit.
         max_bytes: Option<u32>,
         /// Whether the server keeps NUL bytes. Other strings end at the first one.
@@ -205,7 +205,7 @@ pub enum ValueUnit {
 /// A check on a string value, named after its `isValid*` function in config.c.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum TextRule {
+pub enum StringValidator {
     /// No `/` and no `\`: a file name, not a path (dbfilename).
     FileName,
     /// As `FileName`, and not empty (appendfilename since 7.0, dbfilename since Valkey 8.0).
@@ -292,7 +292,7 @@ pub enum SpecialSyntax {
 /// How `CONFIG GET` shows a directive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Visibility {
+pub enum ConfigGetVisibility {
     /// Under `CONFIG GET *`.
     #[default]
     Listed,
@@ -309,7 +309,7 @@ pub enum Visibility {
 /// What a second line with the same directive does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Repeat {
+pub enum RepeatBehavior {
     #[default]
     LastWins,
     /// Each line adds to the previous ones.
@@ -323,7 +323,7 @@ pub enum Repeat {
 /// What a build without the needed feature does with a directive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum WithoutFeature {
+pub enum MissingFeatureBehavior {
     /// The server does not recognize the directive, and refuses to start.
     #[default]
     Unknown,

@@ -33,13 +33,14 @@ pub(crate) fn directive_and_spelling(
 ) -> Option<(&'static Directive, &'static str)> {
     let tables = catalog.into().tables;
     // Names are nearly always in lower case.
-    let found = tables.spellings.get_key_value(name);
-    let found = found.or_else(|| tables.spellings.get_key_value(name.to_ascii_lowercase().as_str()));
+    let found = tables.directive_index_by_name.get_key_value(name);
+    let found =
+        found.or_else(|| tables.directive_index_by_name.get_key_value(name.to_ascii_lowercase().as_str()));
     found.map(|(spelling, index)| (&tables.directives[usize::from(*index)], *spelling))
 }
 
 /// The directives of one section of the configuration file, sorted by name.
-pub(crate) fn in_group(
+pub(crate) fn directives_in_group(
     catalog: impl Into<Catalog>,
     group: DirectiveGroup,
 ) -> impl Iterator<Item = &'static Directive> {

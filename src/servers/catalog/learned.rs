@@ -86,9 +86,9 @@ mod tests {
         assert!(acl::command(known, "get", None).unwrap().at(now).is_none());
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
         let mut target = Target::new(Engine::Redis, VersionRange::minor(99, 2), build);
-        assert!(target.is_unknown());
+        assert!(target.is_newer_than_catalog());
         target.catalog = known;
-        assert!(!target.is_unknown());
+        assert!(!target.is_newer_than_catalog());
     }
 
     #[test]

@@ -6,7 +6,7 @@ use super::acl::{self, AclKeyword, CatalogCommand};
 use super::directive::Directive;
 use super::memcached::{self, MemcachedOption, OptionSyntax};
 use super::sentinel::{self, SentinelDirective};
-use super::{Engine, VersionRange, closest, directives};
+use super::{Engine, VersionRange, closest_names, directives};
 
 /// A named catalog item. Converts to a label for its kind, such as `directive`.
 #[derive(Debug, Clone, Copy, strum::IntoStaticStr)]
@@ -28,7 +28,7 @@ impl CatalogItem {
         self.into()
     }
 
-    /// Its name, in a form that [`exact`] finds.
+    /// Its name, in a form that [`find_by_name`] finds.
     pub fn name(&self) -> String {
         match self {
             CatalogItem::Directive(directive) => directive.name.to_owned(),
@@ -66,7 +66,7 @@ impl CatalogItem {
 
 /// Finds items by name, alias or old name, ignoring case. Also accepts `sentinel NAME`, `--option` and
 /// `command|subcommand`.
-pub(crate) fn exact(engine: Engine, name: &str) -> Vec<CatalogItem> {
+pub(crate) fn find_by_name(engine: Engine, name: &str) -> Vec<CatalogItem> {
     let mut found = Vec::new();
     found.extend(super::directive(engine, name).map(CatalogItem::Directive));
     let bare = name
@@ -99,15 +99,15 @@ fn option(name: &str) -> Option<&'static MemcachedOption> {
     let letter =
         name.strip_prefix('-').filter(|rest| rest.chars().count() == 1).and_then(|rest| rest.chars().next());
     letter
-        .and_then(memcached::flag)
+        .and_then(memcached::option_by_short_flag)
         .or_else(|| memcached::option(name))
         .or_else(|| memcached::option(bare))
         .or_else(|| memcached::option(&bare.replace('_', "-")))
-        .or_else(|| memcached::by_stat(bare))
+        .or_else(|| memcached::option_by_stat_name(bare))
 }
 
 /// Finds items whose name contains `part`.
-pub(crate) fn containing(engine: Engine, part: &str) -> Vec<CatalogItem> {
+pub(crate) fn find_by_substring(engine: Engine, part: &str) -> Vec<CatalogItem> {
     let part = part.to_ascii_lowercase();
     let matches = |name: &str| name.contains(&part);
     let mut found = Vec::new();
@@ -158,7 +158,7 @@ pub(crate) fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str>
             );
         }
     }
-    closest(name, names.into_iter())
+    closest_names(name, names.into_iter())
 }
 
 #[cfg(test)]
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     fn found(engine: Engine, name: &str) -> Vec<(&'static str, String)> {
-        exact(engine, name).iter().map(|entry| (entry.kind(), entry.name())).collect()
+        find_by_name(engine, name).iter().map(|entry| (entry.kind(), entry.name())).collect()
     }
 
     #[test]
@@ -188,8 +188,8 @@ mod tests {
     #[test]
     fn every_name_finds_its_entry() {
         for engine in Engine::ALL {
-            for entry in containing(engine, "") {
-                let again = exact(engine, &entry.name());
+            for entry in find_by_substring(engine, "") {
+                let again = find_by_name(engine, &entry.name());
                 assert!(again.iter().any(|other| other.name() == entry.name()), "{engine} {}", entry.name());
             }
         }
@@ -197,7 +197,8 @@ mod tests {
 
     #[test]
     fn suggests_names_for_substrings_and_typos() {
-        let names: Vec<String> = containing(Engine::Redis, "maxmem").iter().map(CatalogItem::name).collect();
+        let names: Vec<String> =
+            find_by_substring(Engine::Redis, "maxmem").iter().map(CatalogItem::name).collect();
         assert!(names.contains(&"maxmemory-policy".to_owned()), "{names:?}");
         assert_eq!(similar_names(&Engine::ALL, "maxmemmory").first(), Some(&"maxmemory"));
         assert_eq!(similar_names(&Engine::ALL, "qqqqqqqq"), Vec::<&str>::new());

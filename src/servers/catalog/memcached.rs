@@ -188,7 +188,7 @@ impl MemcachedFeature {
     }
 
     /// The key of `build` that declares it.
-    pub const fn key(self) -> &'static str {
+    pub const fn build_key(self) -> &'static str {
         match self {
             MemcachedFeature::Tls => "tls",
             _ => "modules",
@@ -263,7 +263,7 @@ static BUILT_IN: LazyLock<(OptionLimits, Vec<MemcachedOption>)> =
 fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
     static FILE: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
     let mut reader = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
-    let limits = reader.take("limits")?;
+    let limits = reader.read_value("limits")?;
     let mut options: Vec<MemcachedOption> = reader.entries(&["flag", "accumulates"])?;
     for option in &mut options {
         if let OptionSyntax::Flag { long, .. } = &mut option.details.syntax {
@@ -289,14 +289,14 @@ pub fn option(name: &str) -> Option<&'static MemcachedOption> {
 }
 
 /// The option with this letter on the command line.
-pub(crate) fn flag(letter: char) -> Option<&'static MemcachedOption> {
+pub(crate) fn option_by_short_flag(letter: char) -> Option<&'static MemcachedOption> {
     options()
         .iter()
         .find(|option| matches!(option.syntax, OptionSyntax::Flag { short, .. } if short == letter))
 }
 
 /// The option for this row of `stats settings`; if there are several, the one that is not a negation.
-pub(crate) fn by_stat(row: &str) -> Option<&'static MemcachedOption> {
+pub(crate) fn option_by_stat_name(row: &str) -> Option<&'static MemcachedOption> {
     let prints =
         |facts: &OptionFacts| facts.stat.is_some_and(|stat| stat.name == row) && facts.negates.is_none();
     options().iter().find(|option| option.revisions.iter().any(prints) && !option.name.starts_with("no_"))
@@ -306,7 +306,7 @@ pub(crate) fn by_stat(row: &str) -> Option<&'static MemcachedOption> {
 pub(crate) fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
     let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
     let known = options().iter().filter(|option| option.within(versions).any(is_setting));
-    super::closest(name, known.map(|option| option.name))
+    super::closest_names(name, known.map(|option| option.name))
 }
 
 #[cfg(test)]
@@ -340,7 +340,7 @@ mod tests {
             );
             if let OptionSyntax::Flag { short, .. } = entry.syntax {
                 assert!(letters.insert(short), "-{short} twice");
-                assert_eq!(flag(short).unwrap().name, entry.name);
+                assert_eq!(option_by_short_flag(short).unwrap().name, entry.name);
             }
         }
         assert_eq!(letters.len(), 37);
@@ -404,9 +404,9 @@ mod tests {
 
     #[test]
     fn finds_options_by_stat_name_or_typo() {
-        assert_eq!(by_stat("maxbytes").unwrap().name, "memory-limit");
-        assert_eq!(by_stat("lru_crawler").unwrap().name, "lru_crawler");
-        assert_eq!(by_stat("slab_automove").unwrap().name, "slab_automove");
+        assert_eq!(option_by_stat_name("maxbytes").unwrap().name, "memory-limit");
+        assert_eq!(option_by_stat_name("lru_crawler").unwrap().name, "lru_crawler");
+        assert_eq!(option_by_stat_name("slab_automove").unwrap().name, "slab_automove");
         let versions = VersionRange::minor(1, 6);
         assert_eq!(suggest(versions, "memory_limit"), ["memory-limit"]);
         assert_eq!(suggest(versions, "max-item-sise").first(), Some(&"max-item-size"));

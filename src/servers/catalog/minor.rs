@@ -23,7 +23,7 @@ pub struct MinorVersion {
     #[serde(deserialize_with = "list")]
     pub verified: &'static [Version],
     #[serde(rename = "unknown-directives")]
-    pub unknown_directives: UnknownDirectives,
+    pub unknown_directives: UnknownDirectivePolicy,
     /// The RDB format version that it writes, in snapshots and AOF preambles; 0 for memcached.
     #[serde(default)]
     pub rdb: u8,
@@ -44,7 +44,7 @@ impl MinorVersion {
 /// How a server treats a line with an unknown directive (`loadServerConfigFromString` in config.c).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum UnknownDirectives {
+pub enum UnknownDirectivePolicy {
     /// It refuses to start and reports the line.
     Fatal,
     /// It treats dotted names as module settings, and fails later if no module registers them. It rejects other names

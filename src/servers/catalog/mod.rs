@@ -23,18 +23,18 @@ mod tests;
 
 pub(crate) use command_set::{CommandSet, VersionCommands};
 pub use directive::{
-    Directive, DirectiveFacts, DirectiveGroup, EnumWord, NumericRange, SettingOwner, SpecialSyntax,
-    ValueKind, Visibility, WithoutFeature,
+    ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, EnumWord, MissingFeatureBehavior,
+    NumericRange, SettingOwner, SpecialSyntax, ValueKind,
 };
-pub(crate) use directive::{Repeat, TextRule, ValueUnit};
+pub(crate) use directive::{RepeatBehavior, StringValidator, ValueUnit};
 pub use directives::{directive, directives, minor, supported_minors};
-pub(crate) use directives::{directive_and_spelling, in_group};
+pub(crate) use directives::{directive_and_spelling, directives_in_group};
 pub use handle::Catalog;
 pub use learned::{FactChanges, LearnedFacts};
 pub use minor::MinorVersion;
-pub(crate) use minor::UnknownDirectives;
+pub(crate) use minor::UnknownDirectivePolicy;
 pub(crate) use reader::FactTable;
-pub(crate) use suggest::{closest, suggest};
+pub(crate) use suggest::{closest_names, suggest};
 pub(crate) use tables::secret_setting_names;
 pub(crate) use version::Feature;
 pub use version::{Build, Engine, Modules, Release, Target, Version, VersionRange};

@@ -61,13 +61,13 @@ pub(super) struct DataReader {
     consumed: Vec<&'static str>,
     engine: Engine,
     /// The first supported version of the engine.
-    first: Version,
+    first_supported_version: Version,
     overlay: Option<LearnedOverlay>,
 }
 
 impl DataReader {
     pub(super) fn new(entries: &'static FactTable, engine: Engine, first: Version) -> Self {
-        DataReader { entries, consumed: Vec::new(), engine, first, overlay: None }
+        DataReader { entries, consumed: Vec::new(), engine, first_supported_version: first, overlay: None }
     }
 
     pub(super) fn with_overlay(self, overlay: Option<LearnedOverlay>) -> Self {
@@ -75,14 +75,17 @@ impl DataReader {
     }
 
     /// Reads a top-level value that is not an entry.
-    pub(super) fn take<T: Deserialize<'static>>(&mut self, name: &'static str) -> Result<T, CatalogError> {
+    pub(super) fn read_value<T: Deserialize<'static>>(
+        &mut self,
+        name: &'static str,
+    ) -> Result<T, CatalogError> {
         self.consumed.push(name);
         let value = self.entries.get(name).unwrap_or(&Value::Null);
         T::deserialize(value).map_err(|error| data_error(name, error))
     }
 
     /// Descends into a table.
-    pub(super) fn within(self, name: &str) -> Result<Self, CatalogError> {
+    pub(super) fn into_subtable(self, name: &str) -> Result<Self, CatalogError> {
         let entries = table(name, self.entries.get(name).unwrap_or(&Value::Null))?;
         Ok(DataReader { entries, consumed: Vec::new(), ..self })
     }
@@ -108,7 +111,7 @@ impl DataReader {
             if revisions.is_empty() {
                 return;
             }
-            match versioned(name, shared, revisions) {
+            match build_entry(name, shared, revisions) {
                 Ok(entry) => all.push(entry),
                 Err(error) => errors.push(error),
             }
@@ -129,7 +132,7 @@ impl DataReader {
             let mut revisions = self.revisions(name, entry)?;
             if let Some(overlay) = self.overlay
                 && let Some((learned_name, change)) =
-                    overlay.changes.get_key_value(overlay.name(name, &revisions))
+                    overlay.changes.get_key_value(overlay.name_in_release(name, &revisions))
             {
                 unmatched.remove(learned_name);
                 let change = change.as_ref().map(|change| {
@@ -157,7 +160,7 @@ impl DataReader {
     /// revision.
     fn revisions(&self, name: &str, mut entry: RawFields) -> Result<Vec<RawRevision>, CatalogError> {
         let since = match entry.remove("since") {
-            None => vec![self.first],
+            None => vec![self.first_supported_version],
             Some(since) => self.versions(name, since)?,
         };
         let until = match entry.remove("until") {
@@ -178,7 +181,7 @@ impl DataReader {
             // version, because the first releases of the next minor version may lack the change.
             let next_minor = Version::new(since.major, since.minor + 1, 0);
             let end = if Some(since) == newest { until } else { Some(next_minor) };
-            since = since.max(self.first);
+            since = since.max(self.first_supported_version);
             let mut revision = entry.clone();
             for (version, change) in
                 changes.iter().filter(|(version, _)| end.is_none_or(|end| **version < end))
@@ -214,7 +217,7 @@ impl DataReader {
 }
 
 /// Builds an entry from its version-independent fields and its revisions.
-fn versioned<D: Deserialize<'static>, F: Deserialize<'static>>(
+fn build_entry<D: Deserialize<'static>, F: Deserialize<'static>>(
     name: &'static str,
     mut shared: RawFields,
     revisions: Vec<RawRevision>,
@@ -281,7 +284,7 @@ pub(super) fn data_error(name: &str, message: impl std::fmt::Display) -> Catalog
 
 impl LearnedOverlay {
     /// The name of an entry in the overlay's release.
-    fn name<'n>(&self, entry: &'n str, revisions: &'n [RawRevision]) -> &'n str {
+    fn name_in_release<'n>(&self, entry: &'n str, revisions: &'n [RawRevision]) -> &'n str {
         let current = revisions.iter().find(|revision| revision.covers(self.release));
         current.and_then(|revision| revision.fields.get("name")?.as_str()).unwrap_or(entry)
     }

@@ -1,6 +1,6 @@
 //! Suggestions for unknown names.
 
-use super::directive::{DirectiveFacts, ValueKind, Visibility};
+use super::directive::{ConfigGetVisibility, DirectiveFacts, ValueKind};
 use super::directives::directives;
 use super::handle::Catalog;
 use super::version::VersionRange;
@@ -19,11 +19,11 @@ pub(crate) fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name:
     let known = directives(catalog).iter().flat_map(|directive| {
         directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(DirectiveFacts::names)
     });
-    closest(name, known)
+    closest_names(name, known)
 }
 
 /// The candidates similar to `name`, best match first, without duplicates.
-pub(crate) fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
+pub(crate) fn closest_names(name: &str, candidates: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
     let wanted = normalize(name);
     if wanted.is_empty() {
         return Vec::new();
@@ -42,7 +42,7 @@ pub(crate) fn closest(name: &str, candidates: impl Iterator<Item = &'static str>
 
 /// Directives without effect and those of special builds are not suggested.
 fn is_suggestible(facts: &DirectiveFacts) -> bool {
-    facts.kind != ValueKind::Ignored && facts.shown != Visibility::SpecialBuilds
+    facts.kind != ValueKind::Ignored && facts.shown != ConfigGetVisibility::SpecialBuilds
 }
 
 fn normalize(name: &str) -> String {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::acl::{AclBehaviour, AclCategory, AclKeyword, CatalogCommand};
 use super::directive::Directive;
 use super::learned::LearnedFacts;
-use super::minor::{MinorVersion, UnknownDirectives};
+use super::minor::{MinorVersion, UnknownDirectivePolicy};
 use super::reader::{CatalogError, DataFile, DataReader, FactTable, LearnedOverlay, data_error, parse};
 use super::sentinel::{SentinelBehaviour, SentinelDirective};
 use super::version::{Engine, Version, VersionRange};
@@ -38,7 +38,7 @@ pub(super) struct Tables {
     pub(super) minors: Vec<MinorVersion>,
     pub(super) directives: Vec<Directive>,
     /// The directives by all their names in any version, in lower case.
-    pub(super) spellings: HashMap<&'static str, u16>,
+    pub(super) directive_index_by_name: HashMap<&'static str, u16>,
     pub(super) sentinel: Lazy<SentinelTables>,
     pub(super) acl_rules: Vec<AclKeyword>,
     pub(super) acl_behaviour: Vec<Revision<AclBehaviour>>,
@@ -67,7 +67,7 @@ impl Tables {
         learned: Option<&'static LearnedFacts>,
     ) -> Result<Tables, Vec<CatalogError>> {
         let first = Version::new(0, 0, 0);
-        let versions = DataReader::new(&VERSIONS, engine, first).within(engine.name())?;
+        let versions = DataReader::new(&VERSIONS, engine, first).into_subtable(engine.name())?;
         let minors =
             versions.entries(&["last-known", "measured", "verified", "unknown-directives", "rdb"])?;
         let minors = minors.into_iter().map(|entry: Versioned<MinorVersion, NoFields>| {
@@ -86,7 +86,7 @@ impl Tables {
         let mut tables = Tables {
             minors,
             directives: Vec::new(),
-            spellings: HashMap::default(),
+            directive_index_by_name: HashMap::default(),
             sentinel: lazy(Default::default),
             acl_rules: Vec::new(),
             acl_behaviour: Vec::new(),
@@ -105,7 +105,7 @@ impl Tables {
                 directive.about = "Learned from a server, without a description";
             }
         }
-        tables.spellings = spellings(&tables.directives);
+        tables.directive_index_by_name = spellings(&tables.directives);
         tables.sentinel = lazy(move || expect_valid(sentinel(reader(&SENTINEL))));
 
         let mut acl = reader(&ACL);
@@ -116,7 +116,7 @@ impl Tables {
             since: entry.revisions[0].since,
             ..entry.details
         };
-        let all = acl.within("rules")?.entries(&["scope", "arg", "same-as"])?;
+        let all = acl.into_subtable("rules")?.entries(&["scope", "arg", "same-as"])?;
         tables.acl_rules = all.into_iter().map(rule).collect();
 
         tables.commands = match overlay.zip(learned) {
@@ -172,8 +172,8 @@ fn add_minor(minors: &mut Vec<MinorVersion>, release: Version) -> Version {
         }
         previous => {
             let range = VersionRange::minor(release.major, release.minor);
-            let (unknown, rdb) =
-                previous.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown_directives, minor.rdb));
+            let (unknown, rdb) = previous
+                .map_or((UnknownDirectivePolicy::Fatal, 0), |minor| (minor.unknown_directives, minor.rdb));
             minors.insert(
                 index,
                 MinorVersion {

@@ -18,7 +18,7 @@ fn versions(engine: Engine) -> Vec<Version> {
 }
 
 /// The facts for a version, without those of modules.
-fn at(engine: Engine, version: Version) -> impl Iterator<Item = &'static DirectiveFacts> {
+fn core_directives_at(engine: Engine, version: Version) -> impl Iterator<Item = &'static DirectiveFacts> {
     let is_core = |facts: &&DirectiveFacts| {
         facts.needs.is_none_or(|needs| matches!(needs, Feature::Tls | Feature::Defrag | Feature::Systemd))
     };
@@ -53,14 +53,16 @@ fn counts_match_running_servers() {
     for (engine, version, expected) in measured {
         let version: Version = version.parse().unwrap();
         let rows = |facts: &DirectiveFacts| match facts.shown {
-            Visibility::Listed => 1 + facts.aliases.len(),
-            Visibility::ByAlias => facts.aliases.len(),
-            Visibility::ByExactName | Visibility::Never | Visibility::SpecialBuilds => 0,
+            ConfigGetVisibility::Listed => 1 + facts.aliases.len(),
+            ConfigGetVisibility::ByAlias => facts.aliases.len(),
+            ConfigGetVisibility::ByExactName
+            | ConfigGetVisibility::Never
+            | ConfigGetVisibility::SpecialBuilds => 0,
         };
         let counts = (
-            at(engine, version).count(),
-            at(engine, version).map(rows).sum::<usize>(),
-            at(engine, version).filter(|facts| facts.runtime).count(),
+            core_directives_at(engine, version).count(),
+            core_directives_at(engine, version).map(rows).sum::<usize>(),
+            core_directives_at(engine, version).filter(|facts| facts.runtime).count(),
         );
         assert_eq!(counts, expected, "{engine} {version}");
     }
@@ -155,7 +157,8 @@ fn every_default_is_a_value_of_its_kind() {
                         facts.since
                     );
                 } else {
-                    let has_no_default = matches!(facts.shown, Visibility::Never) || facts.name == "dir";
+                    let has_no_default =
+                        matches!(facts.shown, ConfigGetVisibility::Never) || facts.name == "dir";
                     assert!(has_no_default, "{engine} {} {} has no default", facts.name, facts.since);
                 }
             }

@@ -287,7 +287,7 @@ impl Target {
 
     /// Whether it is newer than all known versions. The facts about the newest one are then used, and unknown names
     /// may be new.
-    pub(crate) fn is_unknown(&self) -> bool {
+    pub(crate) fn is_newer_than_catalog(&self) -> bool {
         let newest = supported_minors(self).last();
         newest.is_some_and(|newest| newest.range.last < self.versions.first)
     }

@@ -10,9 +10,9 @@ use super::{ByteRange, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 /// Whether an option has a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TakesValue {
-    Nothing,
+    No,
     /// Always: `-m 64`, `-m64`, `--memory-limit 64`, `--memory-limit=64`.
-    Value,
+    Required,
     /// Only as `--verbose=2`, not after the short form or a space.
     OptionalLong,
 }
@@ -23,14 +23,14 @@ pub struct OptionSpec<'a> {
     pub name: &'a str,
     /// The short form without `-`. For memcached, long names with the same short form are the same option.
     pub short: Option<char>,
-    pub takes: TakesValue,
+    pub takes_value: TakesValue,
 }
 
 /// A byte range within one argument.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ArgLocation {
     /// Index of the argument.
-    pub arg: usize,
+    pub arg_index: usize,
     pub span: ByteRange,
 }
 
@@ -87,14 +87,14 @@ impl<'b> ArgvParser<'_, '_, 'b> {
     fn parse_argument(&mut self) {
         let arg = self.next;
         let bytes = self.args[arg];
-        let whole = ArgLocation { arg, span: ByteRange::new(0, bytes.len()) };
+        let whole = ArgLocation { arg_index: arg, span: ByteRange::new(0, bytes.len()) };
         self.next += 1;
         match bytes {
             b"--" => {
                 self.items.push(ArgvItem::Terminator(whole));
                 while self.next < self.args.len() {
                     let span = ByteRange::new(0, self.args[self.next].len());
-                    self.items.push(ArgvItem::Operand(ArgLocation { arg: self.next, span }));
+                    self.items.push(ArgvItem::Operand(ArgLocation { arg_index: self.next, span }));
                     self.next += 1;
                 }
             }
@@ -107,7 +107,7 @@ impl<'b> ArgvParser<'_, '_, 'b> {
 
     fn push_error(&mut self, arg: usize, start: usize, end: usize, problem: SyntaxErrorKind) {
         self.items.push(ArgvItem::Invalid {
-            location: ArgLocation { arg, span: ByteRange::new(start, end) },
+            location: ArgLocation { arg_index: arg, span: ByteRange::new(start, end) },
             problem,
         });
     }
@@ -122,13 +122,13 @@ impl<'b> ArgvParser<'_, '_, 'b> {
         };
         let inline = equals.map(|offset| ArgValue {
             bytes: text[offset + 1..].to_vec(),
-            location: ArgLocation { arg, span: ByteRange::new(offset + 3, text.len() + 2) },
+            location: ArgLocation { arg_index: arg, span: ByteRange::new(offset + 3, text.len() + 2) },
         });
-        let value = match (spec.takes, inline) {
-            (TakesValue::Nothing, Some(_)) => {
+        let value = match (spec.takes_value, inline) {
+            (TakesValue::No, Some(_)) => {
                 return self.push_error(arg, end, text.len() + 2, SyntaxErrorKind::UnexpectedValue);
             }
-            (TakesValue::Value, None) => match self.take_next() {
+            (TakesValue::Required, None) => match self.take_next() {
                 None => return self.push_error(arg, 0, end, SyntaxErrorKind::MissingValue),
                 next => next,
             },
@@ -136,7 +136,7 @@ impl<'b> ArgvParser<'_, '_, 'b> {
         };
         self.items.push(ArgvItem::Option {
             spec,
-            location: ArgLocation { arg, span: ByteRange::new(0, end) },
+            location: ArgLocation { arg_index: arg, span: ByteRange::new(0, end) },
             value,
         });
     }
@@ -144,12 +144,12 @@ impl<'b> ArgvParser<'_, '_, 'b> {
     /// `-vvm64`: short options, until one uses the rest as its value.
     fn parse_short_options(&mut self, arg: usize, bytes: &[u8]) {
         for (offset, &byte) in bytes.iter().enumerate().skip(1) {
-            let location = ArgLocation { arg, span: ByteRange::new(offset, offset + 1) };
+            let location = ArgLocation { arg_index: arg, span: ByteRange::new(offset, offset + 1) };
             let Some(spec) = self.find_short(byte) else {
                 self.push_error(arg, offset, offset + 1, SyntaxErrorKind::UnknownOption);
                 continue;
             };
-            if spec.takes != TakesValue::Value {
+            if spec.takes_value != TakesValue::Required {
                 self.items.push(ArgvItem::Option { spec, location, value: None });
                 continue;
             }
@@ -157,7 +157,7 @@ impl<'b> ArgvParser<'_, '_, 'b> {
             let value = if rest.is_empty() {
                 self.take_next()
             } else {
-                let location = ArgLocation { arg, span: ByteRange::new(offset + 1, bytes.len()) };
+                let location = ArgLocation { arg_index: arg, span: ByteRange::new(offset + 1, bytes.len()) };
                 Some(ArgValue { bytes: rest.to_vec(), location })
             };
             match value {
@@ -171,7 +171,7 @@ impl<'b> ArgvParser<'_, '_, 'b> {
     /// The next argument as a value, even if it looks like an option.
     fn take_next(&mut self) -> Option<ArgValue> {
         let bytes = self.args.get(self.next)?;
-        let location = ArgLocation { arg: self.next, span: ByteRange::new(0, bytes.len()) };
+        let location = ArgLocation { arg_index: self.next, span: ByteRange::new(0, bytes.len()) };
         self.next += 1;
         Some(ArgValue { bytes: bytes.to_vec(), location })
     }
@@ -191,7 +191,8 @@ impl<'a> ArgvParser<'_, 'a, '_> {
             match found {
                 // Two names of the same option are not ambiguous.
                 Some(first)
-                    if first.short.is_none() || (first.short, first.takes) != (spec.short, spec.takes) =>
+                    if first.short.is_none()
+                        || (first.short, first.takes_value) != (spec.short, spec.takes_value) =>
                 {
                     return Err(SyntaxErrorKind::AmbiguousOption);
                 }
@@ -300,23 +301,23 @@ mod tests {
     use super::*;
 
     const fn spec(name: &'static str, short: char, takes: TakesValue) -> OptionSpec<'static> {
-        OptionSpec { name, short: Some(short), takes }
+        OptionSpec { name, short: Some(short), takes_value: takes }
     }
 
     const SPECS: &[OptionSpec<'static>] = &[
-        spec("memory-limit", 'm', TakesValue::Value),
-        spec("memory-file", 'e', TakesValue::Value),
+        spec("memory-limit", 'm', TakesValue::Required),
+        spec("memory-file", 'e', TakesValue::Required),
         spec("verbose", 'v', TakesValue::OptionalLong),
-        spec("extended", 'o', TakesValue::Value),
-        spec("enable-sasl", 'S', TakesValue::Nothing),
-        spec("enable-sasl-too", 'S', TakesValue::Nothing),
+        spec("extended", 'o', TakesValue::Required),
+        spec("enable-sasl", 'S', TakesValue::No),
+        spec("enable-sasl-too", 'S', TakesValue::No),
     ];
 
     /// Summarizes each item as `m=64`, `v`, `(operand)`, `--` or `!Error text`.
     fn read(line: &str) -> Vec<String> {
         let args: Vec<&str> = line.split(' ').collect();
         let show = |location: ArgLocation| {
-            String::from_utf8_lossy(location.span.slice(args[location.arg].as_bytes())).into_owned()
+            String::from_utf8_lossy(location.span.slice(args[location.arg_index].as_bytes())).into_owned()
         };
         read_argv(&args, SPECS)
             .into_iter()
@@ -371,7 +372,7 @@ mod tests {
     #[test]
     fn sub_options() {
         let options = read_sub_options(b"a,b=c=d,,ext_path=/d:5G,");
-        let names: Vec<_> = options.iter().map(|option| option.name.lossy()).collect();
+        let names: Vec<_> = options.iter().map(|option| option.name.to_string_lossy()).collect();
         assert_eq!(names, ["a", "b", "", "ext_path"]);
         assert_eq!(options[1].value.as_ref().unwrap().value, b"c=d");
         assert_eq!(options[3].value.as_ref().unwrap().span, ByteRange::new(18, 23));
@@ -404,8 +405,8 @@ mod tests {
                     ArgvItem::Operand(location) | ArgvItem::Terminator(location) | ArgvItem::Invalid { location, .. } => vec![Some(*location)],
                 };
                 for location in locations.into_iter().flatten() {
-                    prop_assert!(location.span.end as usize <= args[location.arg].len());
-                    seen[location.arg] = true;
+                    prop_assert!(location.span.end as usize <= args[location.arg_index].len());
+                    seen[location.arg_index] = true;
                 }
             }
             prop_assert!(seen.into_iter().all(|seen| seen));

@@ -8,7 +8,7 @@ use std::fmt;
 
 use super::lines::lines;
 use super::mapped::MappedBytes;
-use super::systemd::split_mapped;
+use super::systemd::split_variable_value;
 use super::{ByteRange, SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct EnvEntry {
 
 impl fmt::Debug for EnvEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={:?}", self.name.lossy(), self.value)
+        write!(f, "{}={:?}", self.name.to_string_lossy(), self.value)
     }
 }
 
@@ -113,7 +113,7 @@ impl EnvParser<'_> {
             self.errors.push(SyntaxError::new(name.span, SyntaxErrorKind::NotAnAssignment));
             return;
         }
-        let words = split_mapped(&value);
+        let words = split_variable_value(&value);
         let value = Word { value: value.bytes().to_vec(), span };
         self.entries.push(EnvEntry { name, value, words });
     }
@@ -212,7 +212,7 @@ pub(crate) fn write_variable(name: &str, value: &str) -> Result<String, Unrepres
 ///
 /// # Errors
 /// Anything that [`write_variable`] rejects.
-pub(crate) fn write_split_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_args_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
     let words: Vec<String> = args.iter().map(|arg| quote_word(arg.as_ref())).collect();
     write_variable(name, &words.join(" "))
 }
@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     fn get(text: &str, name: &str) -> String {
-        EnvFile::parse(text).get(name).unwrap().value.lossy().into_owned()
+        EnvFile::parse(text).get(name).unwrap().value.to_string_lossy().into_owned()
     }
 
     #[test]
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(get(text, "PORT"), "1");
         assert_eq!(get(text, "USER"), "memcached");
         let options = file.get("OPTIONS").unwrap();
-        let words: Vec<_> = options.words.iter().map(|word| word.lossy()).collect();
+        let words: Vec<_> = options.words.iter().map(|word| word.to_string_lossy()).collect();
         assert_eq!(words, ["-l", "127.0.0.1", "-o", "a b"]);
         assert_eq!(options.words[1].span.slice(text.as_bytes()), b"127.0.0.1");
         assert_eq!(options.value.span.slice(text.as_bytes()), b"\"-l 127.0.0.1 -o 'a b'\"");
@@ -321,9 +321,9 @@ mod tests {
 
         #[test]
         fn split_variables_round_trip(args in proptest::collection::vec("[ -~\tä]{0,6}", 0..4)) {
-            let file = EnvFile::parse(write_split_variable("O", &args).unwrap());
+            let file = EnvFile::parse(write_args_variable("O", &args).unwrap());
             let words: Vec<String> =
-                file.get("O").unwrap().words.iter().map(|word| word.lossy().into_owned()).collect();
+                file.get("O").unwrap().words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
             prop_assert_eq!(words, args);
         }
 

@@ -47,7 +47,7 @@ impl MappedBytes {
     }
 
     /// Maps a range of these bytes back to the source.
-    pub(super) fn source(&self, span: ByteRange) -> ByteRange {
+    pub(super) fn source_range(&self, span: ByteRange) -> ByteRange {
         let first = self.origin(span.start as usize);
         if span.is_empty() {
             return ByteRange { start: first.start, end: first.start };

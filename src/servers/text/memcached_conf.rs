@@ -118,10 +118,10 @@ fn classify_line(line: &[u8]) -> MemcachedLineKind {
 }
 
 /// The characters that make Perl's `exec` start a shell (`do_exec3` in doio.c).
-const SHELL_BYTES: &[u8] = b"$&*(){}[]'\";\\|?<>~`\n";
+const SHELL_METACHARACTERS: &[u8] = b"$&*(){}[]'\";\\|?<>~`\n";
 
 fn split(joined: &MappedBytes, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
-    if joined.bytes().iter().any(|byte| SHELL_BYTES.contains(byte)) {
+    if joined.bytes().iter().any(|byte| SHELL_METACHARACTERS.contains(byte)) {
         return ShellWords { text: joined, pos: 0, errors }.split();
     }
     let mut words: Vec<Word> = Vec::new();
@@ -185,7 +185,7 @@ impl ShellWords<'_> {
             }
         }
         let end = self.pos.min(self.text.bytes().len());
-        Word { value, span: self.text.source(ByteRange::new(start, end)) }
+        Word { value, span: self.text.source_range(ByteRange::new(start, end)) }
     }
 
     fn quoted(&mut self, quote: u8, value: &mut Vec<u8>) {
@@ -216,7 +216,7 @@ impl ShellWords<'_> {
     }
 
     fn report(&mut self, start: usize, end: usize, kind: SyntaxErrorKind) {
-        self.errors.push(SyntaxError::new(self.text.source(ByteRange::new(start, end)), kind));
+        self.errors.push(SyntaxError::new(self.text.source_range(ByteRange::new(start, end)), kind));
     }
 }
 
@@ -282,7 +282,11 @@ mod tests {
     use super::*;
 
     fn words(text: &str) -> Vec<String> {
-        MemcachedConfFile::parse(text).words().iter().map(|word| word.lossy().into_owned()).collect()
+        MemcachedConfFile::parse(text)
+            .words()
+            .iter()
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect()
     }
 
     fn syntax_errors(text: &str) -> Vec<(SyntaxErrorKind, ByteRange)> {

@@ -59,7 +59,7 @@ pub struct Word {
 
 impl Word {
     /// The value as text. Bytes that are not UTF-8 become U+FFFD.
-    pub fn lossy(&self) -> Cow<'_, str> {
+    pub fn to_string_lossy(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.value)
     }
 }

@@ -31,7 +31,7 @@ pub(crate) fn write_setting(name: &str, value: &str) -> Result<String, Unreprese
 /// The name with dots between its parts: `net/core/somaxconn` is `net.core.somaxconn`. If the first separator is a
 /// slash,
 /// slashes and dots are swapped, as systemd does.
-pub(crate) fn dotted(name: &str) -> String {
+pub(crate) fn to_dotted_name(name: &str) -> String {
     let slashed = name.find(['.', '/']).is_some_and(|offset| name[offset..].starts_with('/'));
     let swap = |c| match c {
         '/' => '.',
@@ -65,9 +65,9 @@ mod tests {
 
     #[test]
     fn slashes_are_normalized_to_dots() {
-        assert_eq!(dotted("net/core/somaxconn"), "net.core.somaxconn");
-        assert_eq!(dotted("net/ipv4/conf/eth0.1/forwarding"), "net.ipv4.conf.eth0/1.forwarding");
-        assert_eq!(dotted("net.ipv4.conf.eth0/1.forwarding"), "net.ipv4.conf.eth0/1.forwarding");
-        assert_eq!(dotted("vm"), "vm");
+        assert_eq!(to_dotted_name("net/core/somaxconn"), "net.core.somaxconn");
+        assert_eq!(to_dotted_name("net/ipv4/conf/eth0.1/forwarding"), "net.ipv4.conf.eth0/1.forwarding");
+        assert_eq!(to_dotted_name("net.ipv4.conf.eth0/1.forwarding"), "net.ipv4.conf.eth0/1.forwarding");
+        assert_eq!(to_dotted_name("vm"), "vm");
     }
 }

@@ -86,7 +86,7 @@ pub(crate) fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unre
 
 /// Splits the value of a variable like systemd does for a separate, unbraced `$NAME` in `ExecStart=`: at whitespace,
 /// with both kinds of quotes. A backslash escapes the next character, and an unclosed quote ends with the value.
-pub(super) fn split_mapped(value: &MappedBytes) -> Vec<Word> {
+pub(super) fn split_variable_value(value: &MappedBytes) -> Vec<Word> {
     let mut words = Vec::new();
     let mut current: Option<Word> = None;
     let mut quote = None;
@@ -145,9 +145,9 @@ mod tests {
 
     #[test]
     fn variables_are_split_with_their_quotes() {
-        let split_variable = |value: &[u8]| split_mapped(&MappedBytes::verbatim(value, 0));
+        let split_variable = |value: &[u8]| split_variable_value(&MappedBytes::verbatim(value, 0));
         let words = split_variable(br#" -l "a b"c 'd"' \e "#);
-        let values: Vec<_> = words.iter().map(|word| word.lossy()).collect();
+        let values: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
         assert_eq!(values, ["-l", "a bc", "d\"", "e"]);
         assert_eq!(words[1].span.range(), 4..10);
         assert!(split_variable(b"  ").is_empty());

@@ -11,9 +11,9 @@ pub(super) type NumberResult<T> = Result<(T, Option<Misread>), ValueError>;
 /// `atoi`: reads leading digits and keeps the low 32 bits. The bounds apply to the result.
 pub(super) fn read_atoi(numeric: NumericRange, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
-    let value = number.as_int();
+    let value = number.truncate_to_i32();
     check_bounds(numeric, i128::from(value))?;
-    let garbage = !number.digits || !number.rest.is_empty() || text.contains(&0);
+    let garbage = !number.has_digits || !number.rest.is_empty() || text.contains(&0);
     let misread = if garbage {
         Some(Misread::NotNumeric)
     } else {
@@ -25,13 +25,13 @@ pub(super) fn read_atoi(numeric: NumericRange, text: &[u8]) -> NumberResult<i32>
 /// memcached's `safe_strtol`: reads a number up to the end or whitespace, and keeps the low 32 bits.
 pub(super) fn read_strtol(numeric: NumericRange, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
-    if !number.digits || number.overflow || !is_number_end(number.rest) {
+    if !number.has_digits || number.overflow || !is_number_end(number.rest) {
         return Err(ValueError::NotAnInteger(IntegerError::Other));
     }
-    let value = number.as_int();
+    let value = number.truncate_to_i32();
     check_bounds(numeric, i128::from(value))?;
     let truncated = (i64::from(value) != number.value).then_some(Misread::TruncatedTo32Bits);
-    Ok((value, garbage(number.rest).or(truncated)))
+    Ok((value, detect_trailing_text(number.rest).or(truncated)))
 }
 
 /// memcached's `safe_strtoul`: like [`read_strtol`], but unsigned.
@@ -57,7 +57,7 @@ pub(super) fn read_strtoul(numeric: NumericRange, text: &[u8]) -> NumberResult<u
     let value = u32::from_le_bytes([a, b, c, d]);
     check_bounds(numeric, i128::from(value))?;
     let truncated = (u64::from(value) != number).then_some(Misread::TruncatedTo32Bits);
-    Ok((value, garbage(&text[end..]).or(truncated)))
+    Ok((value, detect_trailing_text(&text[end..]).or(truncated)))
 }
 
 /// `strtod`: the number at the start of a string, and the rest; `None` if there is none.
@@ -114,7 +114,7 @@ pub(super) fn is_number_end(rest: &[u8]) -> bool {
     rest.first().is_none_or(|&byte| is_space(byte))
 }
 
-fn garbage(rest: &[u8]) -> Option<Misread> {
+fn detect_trailing_text(rest: &[u8]) -> Option<Misread> {
     rest.iter().any(|&byte| !is_space(byte)).then_some(Misread::NotNumeric)
 }
 

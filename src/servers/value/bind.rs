@@ -3,11 +3,11 @@
 use super::cnum::{is_space, until_nul};
 use super::context::{ParseContext, ParseOutcome};
 use super::error::ValueError;
-use super::resplit::arguments;
+use super::resplit::effective_args;
 use super::value::Value;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct BindRules {
+pub(super) struct AddressListSyntax {
     /// The minimum number of arguments in a file; 1 if the server matches lines by name and number of arguments.
     pub(super) min: u8,
     pub(super) max: u8,
@@ -18,13 +18,13 @@ pub(super) struct BindRules {
 /// A list of addresses; a single empty argument is the empty list, if that is allowed.
 pub(super) fn read_addresses(
     context: ParseContext<'_>,
-    rules: BindRules,
+    rules: AddressListSyntax,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
     if args.len() < usize::from(rules.min) {
-        return context.unmatched_arity("one address or more", args);
+        return context.bad_directive_error("one address or more", args);
     }
-    let mut addresses = arguments(context.server, args);
+    let mut addresses = effective_args(context.server, args);
     if addresses.len() > usize::from(rules.max) {
         return Err(ValueError::TooManyAddresses { max: rules.max.into() });
     }
@@ -58,7 +58,7 @@ fn uses_6_2_syntax(address: &[u8]) -> bool {
 }
 
 /// Parses the `CONFIG GET` format.
-pub(super) fn split_printed(printed: &[u8]) -> Vec<Vec<u8>> {
+pub(super) fn parse_config_get_addresses(printed: &[u8]) -> Vec<Vec<u8>> {
     let addresses = printed.split(|byte| *byte == b' ').filter(|address| !address.is_empty());
     addresses.map(<[u8]>::to_vec).collect()
 }

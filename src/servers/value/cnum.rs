@@ -2,26 +2,26 @@
 
 /// What `strtoll` found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct CNumber<'a> {
+pub(super) struct StrtollResult<'a> {
     /// The number; after an overflow, the nearest limit; without digits, 0.
     pub(super) value: i64,
     /// The text after the number; the whole text if there is no number.
     pub(super) rest: &'a [u8],
     /// Whether there was at least one digit.
-    pub(super) digits: bool,
+    pub(super) has_digits: bool,
     /// Whether the number does not fit (`ERANGE`).
     pub(super) overflow: bool,
 }
 
-impl CNumber<'_> {
+impl StrtollResult<'_> {
     /// The value stored in an `int`: the low 32 bits.
-    pub(super) fn as_int(self) -> i32 {
+    pub(super) fn truncate_to_i32(self) -> i32 {
         let [a, b, c, d, ..] = self.value.to_le_bytes();
         i32::from_le_bytes([a, b, c, d])
     }
 
     /// The value stored in an `unsigned int`: the low 32 bits.
-    pub(super) fn as_unsigned(self) -> u32 {
+    pub(super) fn truncate_to_u32(self) -> u32 {
         let [a, b, c, d, ..] = self.value.to_le_bytes();
         u32::from_le_bytes([a, b, c, d])
     }
@@ -38,7 +38,7 @@ pub(super) fn is_space(byte: u8) -> bool {
 }
 
 /// `strtoll(text, &rest, base)` for base 8 and 10: leading whitespace, one sign, digits.
-pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
+pub(super) fn strtoll(text: &[u8], base: u8) -> StrtollResult<'_> {
     let text = until_nul(text);
     let start = text.iter().position(|&b| !is_space(b)).unwrap_or(text.len());
     let (negative, digits_start) = match text.get(start) {
@@ -48,7 +48,7 @@ pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
     };
     let digits = text[digits_start..].iter().take_while(|&&b| b.is_ascii_digit() && b - b'0' < base).count();
     if digits == 0 {
-        return CNumber { value: 0, rest: text, digits: false, overflow: false };
+        return StrtollResult { value: 0, rest: text, has_digits: false, overflow: false };
     }
     let end = digits_start + digits;
     let magnitude = text[digits_start..end].iter().try_fold(0_i128, |sum, &b| {
@@ -58,7 +58,12 @@ pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
     let exact = magnitude.map(|m| if negative { -m } else { m });
     let value = exact.and_then(|v| i64::try_from(v).ok());
     let limit = if negative { i64::MIN } else { i64::MAX };
-    CNumber { value: value.unwrap_or(limit), rest: &text[end..], digits: true, overflow: value.is_none() }
+    StrtollResult {
+        value: value.unwrap_or(limit),
+        rest: &text[end..],
+        has_digits: true,
+        overflow: value.is_none(),
+    }
 }
 
 /// `string2ll` of util.c: no whitespace, no `+`, no leading zero, no `-0`, nothing after the number.
@@ -95,7 +100,7 @@ mod tests {
         }
         assert!(strtoll(b"9223372036854775808", 10).overflow);
         assert!(!strtoll(b"-9223372036854775808", 10).overflow);
-        assert_eq!(strtoll(b"4294967297", 10).as_int(), 1);
+        assert_eq!(strtoll(b"4294967297", 10).truncate_to_i32(), 1);
     }
 
     #[test]

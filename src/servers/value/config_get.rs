@@ -2,12 +2,12 @@
 
 use crate::servers::catalog::{Build, Directive, Engine, Modules, SpecialSyntax, ValueKind, Version};
 
-use super::bind::split_printed;
+use super::bind::parse_config_get_addresses;
 use super::context::{ParseContext, ServerVersion};
-use super::output_limits::parse_printed_limits;
-use super::primary::parse_printed_primary;
-use super::save::parse_printed_points;
-use super::validate::read_kind;
+use super::output_limits::parse_config_get_limits;
+use super::primary::parse_config_get_replicaof;
+use super::save::parse_config_get_save;
+use super::validate::read_value_by_kind;
 use super::value::Value;
 
 /// A build with every feature: if a server prints a value, it accepted it.
@@ -33,13 +33,13 @@ pub fn parse_config_get(
             return Some(Value::Text(printed.to_vec()));
         }
         ValueKind::Special(SpecialSyntax::Bind { .. }) => {
-            return Some(Value::Addresses(split_printed(printed)));
+            return Some(Value::Addresses(parse_config_get_addresses(printed)));
         }
-        ValueKind::Special(SpecialSyntax::Save { .. }) => return parse_printed_points(&words),
+        ValueKind::Special(SpecialSyntax::Save { .. }) => return parse_config_get_save(&words),
         ValueKind::Special(SpecialSyntax::ClientOutputBufferLimit { .. }) => {
-            return parse_printed_limits(&words);
+            return parse_config_get_limits(&words);
         }
-        ValueKind::Special(SpecialSyntax::Replicaof { .. }) => return parse_printed_primary(printed),
+        ValueKind::Special(SpecialSyntax::Replicaof { .. }) => return parse_config_get_replicaof(printed),
         ValueKind::Special(SpecialSyntax::NotInFiles) => {
             return super::cnum::string2ll(printed).map(|number| Value::Integer(number.into()));
         }
@@ -49,5 +49,5 @@ pub fn parse_config_get(
         ) => words.as_slice(),
         _ => single_arg.as_slice(),
     };
-    read_kind(context, args).ok().map(|parsed| parsed.value)
+    read_value_by_kind(context, args).ok().map(|parsed| parsed.value)
 }

@@ -1,7 +1,7 @@
 //! The inputs and the result of parsing a directive's value for one server version.
 
 use crate::servers::catalog::{
-    Build, Directive, DirectiveFacts, Engine, Feature, UnknownDirectives, Version, minor,
+    Build, Directive, DirectiveFacts, Engine, Feature, UnknownDirectivePolicy, Version, minor,
 };
 
 use super::error::{FailureStage, Misread, ValueError};
@@ -25,7 +25,7 @@ impl ServerVersion {
     }
 
     /// Valkey of this version or later.
-    pub(super) fn is_valkey_from(self, major: u8, minor: u8) -> bool {
+    pub(super) fn is_valkey_at_least(self, major: u8, minor: u8) -> bool {
         self.engine == Engine::Valkey && self.version >= Version::new(major, minor, 0)
     }
 
@@ -38,20 +38,20 @@ impl ServerVersion {
     }
 
     /// Redis of this version or later.
-    pub(super) fn is_redis_from(self, major: u8, minor: u8, patch: u16) -> bool {
+    pub(super) fn is_redis_at_least(self, major: u8, minor: u8, patch: u16) -> bool {
         self.engine == Engine::Redis && self.version >= Version::new(major, minor, patch)
     }
 
     /// The stage at which a line fails if its name and argument count match no directive.
-    pub(super) fn unmatched_stage(self, arg_count: usize) -> FailureStage {
+    pub(super) fn bad_directive_stage(self, arg_count: usize) -> FailureStage {
         let minor = minor(self.engine, self.version);
         let queues_unknown =
-            minor.is_some_and(|minor| minor.unknown_directives == UnknownDirectives::AllAreQueued);
-        if queues_unknown && arg_count > 0 { FailureStage::Start } else { FailureStage::Parse }
+            minor.is_some_and(|minor| minor.unknown_directives == UnknownDirectivePolicy::AllAreQueued);
+        if queues_unknown && arg_count > 0 { FailureStage::Startup } else { FailureStage::Parse }
     }
 
     /// See [`RESPLIT_SINCE`].
-    pub(super) fn resplits(self) -> bool {
+    pub(super) fn splits_single_argument(self) -> bool {
         self.version >= RESPLIT_SINCE
     }
 }
@@ -73,13 +73,17 @@ impl ParseContext<'_> {
 
     /// The arity error for a directive that the server matches by name and argument count. With the wrong count, the
     /// server treats it like an unknown directive ("Bad directive or wrong number of arguments").
-    pub(super) fn unmatched_arity<T>(self, wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
-        Err(wrong_arity(wanted, args, self.server.unmatched_stage(args.len())))
+    pub(super) fn bad_directive_error<T>(
+        self,
+        wanted: &'static str,
+        args: &[&[u8]],
+    ) -> Result<T, ValueError> {
+        Err(wrong_arity(wanted, args, self.server.bad_directive_stage(args.len())))
     }
 }
 
 /// The arity error for a directive in the server's `configs` table.
-pub(super) fn arity<T>(wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
+pub(super) fn arity_error<T>(wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
     Err(wrong_arity(wanted, args, FailureStage::Parse))
 }
 
@@ -87,7 +91,7 @@ pub(super) fn arity<T>(wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueE
 pub(super) fn single_arg<'a>(args: &[&'a [u8]]) -> Result<&'a [u8], ValueError> {
     match args {
         [arg] => Ok(arg),
-        _ => arity("one value", args),
+        _ => arity_error("one value", args),
     }
 }
 

@@ -1,15 +1,15 @@
 //! Booleans, enums and bit flags (config.c: yesnotoi, configEnumGetValue, configEnumGetName).
 
-use crate::servers::catalog::{EnumWord, WithoutFeature};
+use crate::servers::catalog::{EnumWord, MissingFeatureBehavior};
 
 use super::cnum::until_nul;
 use super::context::{ParseContext, ParseOutcome};
 use super::error::{FailureStage, Misread, ValueError};
-use super::resplit::arguments;
+use super::resplit::effective_args;
 use super::value::Value;
 
 pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParseOutcome, ValueError> {
-    let (word, misread) = c_string(arg);
+    let (word, misread) = truncate_at_nul(arg);
     let yes = if word.eq_ignore_ascii_case(b"yes") {
         true
     } else if word.eq_ignore_ascii_case(b"no") {
@@ -17,23 +17,24 @@ pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParseOu
     } else {
         return Err(ValueError::NotABool);
     };
-    let missing_feature =
-        context.missing_feature().filter(|_| yes && context.facts.without_feature == WithoutFeature::OffOnly);
+    let missing_feature = context
+        .missing_feature()
+        .filter(|_| yes && context.facts.without_feature == MissingFeatureBehavior::OffOnly);
     match missing_feature {
         Some(feature) => Err(ValueError::NeedsFeature { feature, stage: FailureStage::Parse }),
         None => Ok(ParseOutcome::new(Value::Bool(yes), misread)),
     }
 }
 
-pub(super) fn read_word(
+pub(super) fn read_enum(
     context: ParseContext<'_>,
     words: &'static [EnumWord],
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
-    let (text, truncated) = c_string(arg);
+    let (text, truncated) = truncate_at_nul(arg);
     let word = find(words, text)?;
     let missing_feature = word.needs.filter(|feature| !context.build.has(*feature));
-    Ok(ParseOutcome::new(Value::Word(word.prints), truncated.or(missing_feature.map(Misread::NoEffect))))
+    Ok(ParseOutcome::new(Value::Enum(word.prints), truncated.or(missing_feature.map(Misread::NoEffect))))
 }
 
 /// Parses a set of flags. The default value represents the empty set.
@@ -42,7 +43,7 @@ pub(super) fn read_flags(
     words: &'static [EnumWord],
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let args = arguments(context.server, args);
+    let args = effective_args(context.server, args);
     if args.is_empty() {
         return Err(ValueError::NotInEnum { words: names(words) });
     }
@@ -51,7 +52,7 @@ pub(super) fn read_flags(
         set.push(find(words, until_nul(arg))?.word);
     }
     if set.contains(&"save") && set.contains(&"nosave") {
-        return Err(ValueError::ExclusiveWords("save", "nosave"));
+        return Err(ValueError::ConflictingFlags("save", "nosave"));
     }
     // In `cluster-slot-stats-enabled`, `yes` means all statistics, and is printed in their place.
     if set.contains(&"yes") || ["cpu", "net", "mem"].iter().all(|word| set.contains(word)) {
@@ -80,7 +81,7 @@ fn names(words: &'static [EnumWord]) -> Vec<&'static str> {
 }
 
 /// The text up to its first NUL byte, and whether something was cut off.
-pub(super) fn c_string(arg: &[u8]) -> (&[u8], Option<Misread>) {
+pub(super) fn truncate_at_nul(arg: &[u8]) -> (&[u8], Option<Misread>) {
     let word = until_nul(arg);
     (word, (word.len() < arg.len()).then_some(Misread::TruncatedAtNul))
 }

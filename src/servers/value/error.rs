@@ -9,7 +9,7 @@ pub enum FailureStage {
     /// The server's parser stops at the line.
     Parse,
     /// The file can be parsed, but the server fails (or crashes) while it starts.
-    Start,
+    Startup,
 }
 
 /// Why a value is rejected. Displays as a clause that follows "the server rejects it:".
@@ -19,7 +19,7 @@ pub enum ValueError {
     NotInThisVersion { stage: FailureStage },
     /// Only `CONFIG SET` supports the directive, not the file (`watchdog-period` before 7.0).
     #[error("this version only accepts it in CONFIG SET, not in a file")]
-    NotInAFile,
+    ConfigSetOnly,
     #[error("it belongs in sentinel.conf")]
     SentinelOnly,
     #[error("the build lacks {feature}")]
@@ -45,7 +45,7 @@ pub enum ValueError {
         words: Vec<&'static str>,
     },
     #[error("`{0}` and `{1}` cannot be used together")]
-    ExclusiveWords(&'static str, &'static str),
+    ConflictingFlags(&'static str, &'static str),
     #[error(transparent)]
     NotAnInteger(IntegerError),
     #[error("it must be an octal number such as 770")]
@@ -84,13 +84,13 @@ pub enum ValueError {
     #[error("it must be `aof:` or `rdb:` and an absolute path")]
     NotAPreloadFile,
     #[error("the template is empty or has an unknown variable or an open brace")]
-    BadTemplate,
+    BadProcTitleTemplate,
     #[error("it must be pairs of seconds (1 or more) and changes (0 or more), or \"\"")]
     BadSavePoints,
     #[error("the client classes are normal, replica and pubsub")]
-    UnknownClass,
+    UnknownClientClass,
     #[error("each class needs two sizes and a number of seconds")]
-    BadLimit,
+    BadOutputBufferLimit,
     #[error("`{}` is not a class of events in this version", .letter.escape_ascii())]
     UnknownEvent {
         letter: u8,
@@ -116,16 +116,16 @@ pub enum ValueError {
     #[error("the server crashes with it at startup")]
     CrashesTheServer,
     #[error("the build lacks {0}")]
-    NeedsBuild(MemcachedFeature),
+    NeedsMemcachedFeature(MemcachedFeature),
     #[error("it must be a number")]
     NotAFloat,
     /// A decimal number outside these bounds: `above 0 and at most 1`.
     #[error("it must be {0}")]
     FloatOutOfRange(String),
     #[error("it must be a file and a size such as `/data/extstore:64g`, with the unit m, g, t or p")]
-    BadStorage,
+    BadExtstorePath,
     #[error("it must be an ID with exactly 40 characters")]
-    NotAnId,
+    NotARunId,
     #[error("it must be an IP address; host names need Sentinel 6.2 and `resolve-hostnames`")]
     NotAnAddress,
 }
@@ -165,7 +165,7 @@ impl ValueError {
             | ValueError::WrongArity { stage, .. } => *stage,
             ValueError::UnusableAddress
             | ValueError::UnsupportedAddressSyntax(_)
-            | ValueError::CrashesTheServer => FailureStage::Start,
+            | ValueError::CrashesTheServer => FailureStage::Startup,
             _ => FailureStage::Parse,
         }
     }
@@ -193,7 +193,7 @@ pub enum Misread {
     #[error("the line is ignored")]
     LineIgnored,
     #[error("the negative number becomes a huge one")]
-    Unsigned,
+    NegativeAsUnsigned,
     #[error("the text ends at its first NUL byte")]
     TruncatedAtNul,
     #[error("it has no effect without {0}")]

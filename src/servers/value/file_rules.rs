@@ -31,7 +31,7 @@ pub enum StartupError {
     /// Two of `port`, `tls-port` and the port of the cluster's bus are the same.
     DuplicatePort { port: u16 },
     /// The port of the cluster bus, 10000 higher, would exceed 65535.
-    ClusterBusPort {
+    ClusterBusPortTooHigh {
         port: u16,
         /// The highest possible port for clients.
         max: u16,
@@ -113,7 +113,7 @@ const BUS_OFFSET: u16 = 10_000;
 pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupError> {
     let mut errors = Vec::new();
     let cluster = settings.is_on("cluster-enabled");
-    if cluster && matches!(settings.value("replicaof"), Some(Value::Primary(Some(_)))) {
+    if cluster && matches!(settings.value("replicaof"), Some(Value::ReplicaOf(Some(_)))) {
         errors.push(StartupError::ReplicaofInCluster);
     }
     if settings.has_user_lines() && settings.is_set("aclfile") {
@@ -138,7 +138,7 @@ pub(crate) fn tls_startup_error(settings: &impl FileValues, target: &Target) -> 
     if !tls_between_nodes && settings.port("tls-port", 0) == 0 {
         return None;
     }
-    let verifies_client_certs = settings.value("tls-auth-clients") != Some(&Value::Word("no"));
+    let verifies_client_certs = settings.value("tls-auth-clients") != Some(&Value::Enum("no"));
     let has_ca = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
     if !target.build.tls {
         Some(StartupError::TlsNotBuilt)
@@ -164,7 +164,10 @@ fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Ve
             }
             Some(default_bus_port) => bus = default_bus_port,
             None => {
-                errors.push(StartupError::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
+                errors.push(StartupError::ClusterBusPortTooHigh {
+                    port: client_port,
+                    max: u16::MAX - BUS_OFFSET,
+                });
             }
         }
     }

@@ -17,7 +17,7 @@ pub(super) fn read_integer(
     let number = string2ll(arg).ok_or_else(|| ValueError::NotAnInteger(classify_error(numeric.unit, arg)))?;
     // An unsigned field with the full 64-bit range reads negative numbers as huge ones.
     if number < 0 && numeric.min == 0 && numeric.max == i128::from(u64::MAX) {
-        return Ok(ParseOutcome::new(Value::Integer(number.into()), Some(Misread::Unsigned)));
+        return Ok(ParseOutcome::new(Value::Integer(number.into()), Some(Misread::NegativeAsUnsigned)));
     }
     check_range(i128::from(number), numeric)?;
     if numeric.unit == ValueUnit::PowerOfTwo && !number.unsigned_abs().is_power_of_two() {

@@ -1,16 +1,16 @@
 //! Combines repeated lines of a directive: the last one wins, or they accumulate, or they merge per client class.
 
-use crate::servers::catalog::{Directive, Repeat, SpecialSyntax, Target, ValueKind};
+use crate::servers::catalog::{Directive, RepeatBehavior, SpecialSyntax, Target, ValueKind};
 
 use super::context::ParseContext;
-use super::output_limits::{OutputLimits, limits_line};
-use super::save::{SaveLine, save_line};
+use super::output_limits::{OutputLimits, parse_limits_line};
+use super::save::{SaveLine, parse_save_line};
 use super::validate::{Validation, newest_context, validate_directive};
 use super::value::Value;
 
 /// The combined effect of all lines of one directive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FoldedLines {
+pub struct CombinedLines {
     /// One result per line.
     pub validations: Vec<Validation>,
     /// The effective values after the last line: one, or several for directives whose lines form a list (`user`,
@@ -18,7 +18,7 @@ pub struct FoldedLines {
     pub values: Vec<Value>,
 }
 
-impl FoldedLines {
+impl CombinedLines {
     /// The last effective value.
     pub fn value(&self) -> Option<&Value> {
         self.values.last()
@@ -26,7 +26,11 @@ impl FoldedLines {
 }
 
 /// Validates the lines of one directive (under any of its names) in the order of the file.
-pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], target: &Target) -> FoldedLines {
+pub fn combine_lines<A: AsRef<[u8]>>(
+    directive: &Directive,
+    lines: &[Vec<A>],
+    target: &Target,
+) -> CombinedLines {
     let validations: Vec<Validation> =
         lines.iter().map(|args| validate_directive(directive, args, target)).collect();
     let values: Option<Vec<Value>> =
@@ -36,7 +40,7 @@ pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], targe
         (Some(values), Some(context)) => effective_values(context, lines, values),
         _ => Vec::new(),
     };
-    FoldedLines { validations, values }
+    CombinedLines { validations, values }
 }
 
 /// The effective values, if all lines are accepted.
@@ -55,7 +59,7 @@ fn effective_values<A: AsRef<[u8]>>(
         (_, ValueKind::Special(SpecialSyntax::ClientOutputBufferLimit { strict })) => {
             vec![fold_output_limits(context, strict, lines)]
         }
-        (Repeat::Accumulate, _) => values,
+        (RepeatBehavior::Accumulate, _) => values,
         _ => values.split_off(values.len() - 1),
     }
 }
@@ -64,7 +68,7 @@ fn effective_values<A: AsRef<[u8]>>(
 fn fold_save_points<A: AsRef<[u8]>>(context: ParseContext<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
     let mut points = Vec::new();
     for args in lines {
-        match save_line(context, strict, &as_slices(args)) {
+        match parse_save_line(context, strict, &as_slices(args)) {
             Ok((SaveLine::Clear, _)) => points.clear(),
             Ok((SaveLine::Add(more), _)) => points.extend(more),
             Err(_) => {}
@@ -77,7 +81,7 @@ fn fold_save_points<A: AsRef<[u8]>>(context: ParseContext<'_>, strict: bool, lin
 fn fold_output_limits<A: AsRef<[u8]>>(context: ParseContext<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
     let limits = lines
         .iter()
-        .filter_map(|args| limits_line(context, strict, &as_slices(args)).ok())
+        .filter_map(|args| parse_limits_line(context, strict, &as_slices(args)).ok())
         .fold(OutputLimits::default(), |limits, (line, _)| line.or(limits));
     Value::OutputLimits(Box::new(limits.with_defaults(context.facts.default.unwrap_or_default().as_bytes())))
 }

@@ -15,10 +15,10 @@ use super::value::Value;
 const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
 
 /// The first version that checks the sizes of storage files (storage.c).
-pub(super) const CHECKS_STORAGE_SINCE: Version = Version::new(1, 6, 21);
+pub(super) const CHECKS_EXTSTORE_SIZE_SINCE: Version = Version::new(1, 6, 21);
 
 /// The first version with buckets other than `default` (storage.c).
-const BUCKETS_SINCE: Version = Version::new(1, 6, 25);
+const EXTSTORE_BUCKETS_SINCE: Version = Version::new(1, 6, 25);
 
 /// The most repetitions that we accept for a counter such as `-v`.
 const MAX_COUNTER: i64 = 100;
@@ -29,7 +29,7 @@ pub fn validate_option(option: &MemcachedOption, value: Option<&str>, target: &T
     validate_per_version(
         option,
         target,
-        &[TRIMS_VALUES_SINCE, CHECKS_STORAGE_SINCE, BUCKETS_SINCE],
+        &[TRIMS_VALUES_SINCE, CHECKS_EXTSTORE_SIZE_SINCE, EXTSTORE_BUCKETS_SINCE],
         |facts, version| {
             let facts = facts.ok_or(ValueError::NotInThisVersion { stage: FailureStage::Parse })?;
             read(option, facts, value, target, version)
@@ -45,7 +45,7 @@ fn read(
     version: Version,
 ) -> Result<ParseOutcome, ValueError> {
     if let Some(feature) = facts.build.filter(|feature| !feature.is_enabled_in(target.build)) {
-        return Err(ValueError::NeedsBuild(feature));
+        return Err(ValueError::NeedsMemcachedFeature(feature));
     }
     let text = match (value, facts.takes_value()) {
         (None, false) if facts.value == OptionValue::Counter => "1",
@@ -62,7 +62,7 @@ fn read(
     let flag = matches!(option.syntax, OptionSyntax::Flag { .. });
     let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
     let (canonical, misread) = match facts.value {
-        OptionValue::PathAndSize => read_storage(text, version)?,
+        OptionValue::PathAndSize => read_ext_path(text, version)?,
         kind => read_kind(kind, text)?,
     };
     Ok(ParseOutcome::new(Value::Text(canonical.into_bytes()), misread))
@@ -90,7 +90,7 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
         }
         OptionValue::Counter => {
             let number = strtoll(bytes, 10);
-            if number.digits && number.rest.is_empty() && (0..=MAX_COUNTER).contains(&number.value) {
+            if number.has_digits && number.rest.is_empty() && (0..=MAX_COUNTER).contains(&number.value) {
                 Ok((number.value.to_string(), None))
             } else {
                 Err(ValueError::OutOfRange { min: 0, max: MAX_COUNTER.into(), octal: false })
@@ -113,8 +113,8 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
         }
         OptionValue::Octal => {
             let number = strtoll(bytes, 8);
-            let garbage = !number.digits || !number.rest.is_empty();
-            Ok((format!("{:o}", number.as_int()), garbage.then_some(Misread::NotNumeric)))
+            let garbage = !number.has_digits || !number.rest.is_empty();
+            Ok((format!("{:o}", number.truncate_to_i32()), garbage.then_some(Misread::NotNumeric)))
         }
         OptionValue::Size(numeric) => read_size(numeric, text),
         OptionValue::Char => match text.chars().next() {
@@ -171,33 +171,37 @@ fn read_size(
 }
 
 /// Parses the value of `ext_path`, `FILE:SIZE[:BUCKET]`, like memcached's `storage_conf_parse`.
-fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
-    let buckets: &[&str] = if version < BUCKETS_SINCE {
+fn read_ext_path(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
+    let buckets: &[&str] = if version < EXTSTORE_BUCKETS_SINCE {
         &["default"]
     } else {
         &["compact", "lowttl", "chunked", "default", "coldcompact", "old"]
     };
     let mut parts = text.split(':').filter(|part| !part.is_empty());
-    let (Some(_), Some(size)) = (parts.next(), parts.next()) else { return Err(ValueError::BadStorage) };
+    let (Some(_), Some(size)) = (parts.next(), parts.next()) else { return Err(ValueError::BadExtstorePath) };
     if parts.next().is_some_and(|bucket| !buckets.contains(&bucket)) {
-        return Err(ValueError::BadStorage);
+        return Err(ValueError::BadExtstorePath);
     }
     let (digits, unit) = size.split_at(size.len() - size.chars().next_back().map_or(0, char::len_utf8));
     let number = strtoll(digits.as_bytes(), 10);
     let known = matches!(unit.to_ascii_lowercase().as_str(), "m" | "g" | "t" | "p");
-    if !known || number.as_int() <= 0 {
+    if !known || number.truncate_to_i32() <= 0 {
         // Older versions accept a file with size 0.
         let accepted = Ok((text.to_owned(), Some(Misread::NotNumeric)));
-        return if version < CHECKS_STORAGE_SINCE { accepted } else { Err(ValueError::BadStorage) };
+        return if version < CHECKS_EXTSTORE_SIZE_SINCE {
+            accepted
+        } else {
+            Err(ValueError::BadExtstorePath)
+        };
     }
     let garbage = !number.rest.is_empty() || parts.next().is_some();
     Ok((text.to_owned(), garbage.then_some(Misread::NotNumeric)))
 }
 
-/// The size of a storage file in bytes, as read by [`read_storage`].
-pub(super) fn storage_bytes(text: &str) -> u64 {
+/// The size of a storage file in bytes, as read by [`read_ext_path`].
+pub(super) fn extstore_file_bytes(text: &str) -> u64 {
     let Some(size) = text.split(':').filter(|part| !part.is_empty()).nth(1) else { return 0 };
-    let number = u64::try_from(strtoll(until_nul(size.as_bytes()), 10).as_int()).unwrap_or(0);
+    let number = u64::try_from(strtoll(until_nul(size.as_bytes()), 10).truncate_to_i32()).unwrap_or(0);
     let shift = match size.bytes().next_back().map(|unit| unit.to_ascii_lowercase()) {
         Some(b'm') => 20,
         Some(b'g') => 30,
@@ -282,6 +286,6 @@ mod tests {
         ] {
             assert_eq!((validated("ext_path", Some(text), "1.6.21").value().is_some()), is_valid, "{text}");
         }
-        assert_eq!(storage_bytes("/d/e:2G:old"), 2 << 30);
+        assert_eq!(extstore_file_bytes("/d/e:2G:old"), 2 << 30);
     }
 }

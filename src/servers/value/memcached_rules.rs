@@ -5,7 +5,7 @@ use crate::servers::catalog::memcached::{OptionFacts, option};
 use crate::servers::catalog::{ValueUnit, Version, memcached};
 
 use super::cnum::strtoll;
-use super::memcached::{CHECKS_STORAGE_SINCE, storage_bytes};
+use super::memcached::{CHECKS_EXTSTORE_SIZE_SINCE, extstore_file_bytes};
 
 /// The size of a slab page (`settings.slab_page_size`).
 const SLAB_PAGE_BYTES: i64 = 1024 * 1024;
@@ -56,10 +56,10 @@ impl OptionSet<'_> {
 pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<OptionConflict> {
     let set = OptionSet { options, version };
     let mut conflicts = Vec::new();
-    check_pairs(&set, &mut conflicts);
+    check_catalog_constraints(&set, &mut conflicts);
     check_item_size(&set, &mut conflicts);
     check_slab_sizes(&set, &mut conflicts);
-    check_storage(&set, &mut conflicts);
+    check_extstore(&set, &mut conflicts);
     if set.number("napi-ids") > set.number("threads") {
         conflicts.push(conflict(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
     }
@@ -71,7 +71,8 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
     let threads = set.number("threads").try_into().unwrap_or(1);
     let item_lock_power = crate::servers::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
     if set.has("hashpower") && set.number("hashpower") <= item_lock_power.into() {
-        let message = format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
+        let message =
+            format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
         conflicts.push(conflict(&["hashpower", "threads"], message));
     }
     let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));
@@ -105,7 +106,7 @@ fn conflict(options: &[&'static str], message: String) -> OptionConflict {
 }
 
 /// Conflicts, requirements and forced values from the catalog.
-fn check_pairs(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+fn check_catalog_constraints(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     for known in memcached::options() {
         let Some(facts) = known.at(set.version).filter(|_| set.has(known.name)) else { continue };
         for other in facts.conflicts {
@@ -188,7 +189,7 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
         .filter(|part| !part.is_empty())
         .map(|part| {
             let number = strtoll(part.as_bytes(), 10);
-            (number.digits && super::atoi::is_number_end(number.rest)).then_some(number.value)
+            (number.has_digits && super::atoi::is_number_end(number.rest)).then_some(number.value)
         })
         .collect();
     let is_ascending = |sizes: &[i64]| sizes.windows(2).all(|pair| pair[1] > pair[0] + MIN_GAP);
@@ -206,7 +207,7 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     }
 }
 
-fn check_storage(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+fn check_extstore(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     let Some(text) = set.value("ext_path") else { return };
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { SLAB_PAGE_BYTES };
     let buffer = set.number("ext_wbuf_size") * 1024 * 1024;
@@ -216,7 +217,7 @@ fn check_storage(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
         conflicts.push(conflict(&["max-item-size", "ext_wbuf_size"], message));
     }
     let page = u64::try_from(set.number("ext_page_size")).unwrap_or(0) * 1024 * 1024;
-    if set.version >= CHECKS_STORAGE_SINCE && (page == 0 || storage_bytes(text) < page) {
+    if set.version >= CHECKS_EXTSTORE_SIZE_SINCE && (page == 0 || extstore_file_bytes(text) < page) {
         let message = "each file in `ext_path` needs room for at least one page (`ext_page_size`)".to_owned();
         conflicts.push(conflict(&["ext_path", "ext_page_size"], message));
     }

@@ -3,7 +3,7 @@
 use crate::servers::catalog::memcached::{OptionFacts, OptionValue, StatFormat};
 
 /// How `stats settings` prints a canonical value, or the default if there is no value. `None` if that is unknown.
-pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String> {
+pub fn option_value_to_stat(facts: &OptionFacts, value: Option<&str>) -> Option<String> {
     let text = match value {
         Some(text) => text,
         None => facts.default?,
@@ -83,9 +83,9 @@ mod tests {
             ("protocol", None, "auto-negotiate", "auto"),
             ("slab-growth-factor", Some("1.5"), "1.50", "1.50"),
         ] {
-            assert_eq!(printed_option(facts(name), value).as_deref(), Some(row), "{name}");
+            assert_eq!(option_value_to_stat(facts(name), value).as_deref(), Some(row), "{name}");
             assert_eq!(option_value_from_stat(facts(name), row), round_trip, "{name}");
         }
-        assert_eq!(printed_option(facts("napi-ids"), None), None);
+        assert_eq!(option_value_to_stat(facts("napi-ids"), None), None);
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct ParsedSize {
     pub(super) bits: u64,
     pub(super) misread: Option<Misread>,
     /// Whether the number overflows even before it is multiplied by its unit.
-    saturates: bool,
+    digits_overflow: bool,
 }
 
 impl ParsedSize {
@@ -41,7 +41,7 @@ impl ParsedSize {
 }
 
 /// A size as read by Redis 6 (`signed`) or a later server; `None` if the server reports an error.
-pub(super) fn size(text: &[u8], signed: bool) -> Option<ParsedSize> {
+pub(super) fn parse_memory_value(text: &[u8], signed: bool) -> Option<ParsedSize> {
     let text = until_nul(text);
     let sign = usize::from(text.first() == Some(&b'-'));
     if sign == 1 && !signed {
@@ -59,12 +59,16 @@ pub(super) fn size(text: &[u8], signed: bool) -> Option<ParsedSize> {
 impl ParseContext<'_> {
     /// A size as read by this server. Valkey 9.1 rejects numbers that do not fit, but accepts overflowing products.
     /// Redis 8.10 uses the highest number in both cases.
-    pub(super) fn size(self, text: &[u8]) -> Option<ParsedSize> {
-        let size = size(text, self.server.is_before_7())?;
-        if self.server.is_redis_from(8, 10, 0) && size.misread == Some(Misread::Wraps) {
-            return Some(ParsedSize { bits: u64::MAX, misread: Some(Misread::Saturates), saturates: true });
+    pub(super) fn parse_size(self, text: &[u8]) -> Option<ParsedSize> {
+        let size = parse_memory_value(text, self.server.is_before_7())?;
+        if self.server.is_redis_at_least(8, 10, 0) && size.misread == Some(Misread::Wraps) {
+            return Some(ParsedSize {
+                bits: u64::MAX,
+                misread: Some(Misread::Saturates),
+                digits_overflow: true,
+            });
         }
-        (!(self.server.is_valkey_from(9, 1) && size.saturates)).then_some(size)
+        (!(self.server.is_valkey_at_least(9, 1) && size.digits_overflow)).then_some(size)
     }
 }
 
@@ -79,7 +83,7 @@ fn signed_size(number: &[u8], factor: u64) -> ParsedSize {
     ParsedSize {
         bits: product as u64,
         misread: detect_misread(number, read.overflow, wraps),
-        saturates: read.overflow,
+        digits_overflow: read.overflow,
     }
 }
 
@@ -90,7 +94,7 @@ fn unsigned_size(number: &[u8], factor: u64) -> ParsedSize {
     ParsedSize {
         bits: product,
         misread: detect_misread(number, read.is_none(), wraps),
-        saturates: read.is_none(),
+        digits_overflow: read.is_none(),
     }
 }
 
@@ -110,7 +114,7 @@ pub(super) fn read_memory(
     numeric: NumericRange,
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
-    if let Some(size) = context.size(arg) {
+    if let Some(size) = context.parse_size(arg) {
         if context.server.is_before_7() && size.signed() < 0 {
             return Err(if size.misread.is_some() {
                 ValueError::MemoryTooLarge
@@ -124,7 +128,7 @@ pub(super) fn read_memory(
             check_range(number, numeric)?;
             return Ok(ParseOutcome::new(Value::Integer(number), Some(Misread::Wraps)));
         }
-        return bounded(size, numeric);
+        return size_in_range(size, numeric);
     }
     // If -1 means "no limit", plain negative integers are accepted too (Valkey 9.1).
     match string2ll(arg) {
@@ -133,7 +137,7 @@ pub(super) fn read_memory(
             check_range(number, numeric).map(|()| ParseOutcome::exact(Value::Integer(number)))
         }
         // An overflow that only this version rejects; see `ParseContext::size`.
-        _ if size(arg, false).is_some() => Err(ValueError::MemoryTooLarge),
+        _ if parse_memory_value(arg, false).is_some() => Err(ValueError::MemoryTooLarge),
         _ => Err(ValueError::NotASize),
     }
 }
@@ -144,8 +148,8 @@ pub(super) fn read_unchecked_memory(
     context: ParseContext<'_>,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let [arg] = args else { return context.unmatched_arity("one size", args) };
-    let Some(size) = size(arg, true) else {
+    let [arg] = args else { return context.bad_directive_error("one size", args) };
+    let Some(size) = parse_memory_value(arg, true) else {
         return Ok(ParseOutcome::new(Value::Bytes(0), Some(Misread::NotNumeric)));
     };
     if size.signed() < 0 {
@@ -161,12 +165,12 @@ pub(super) fn read_memory_or_percent(
     max_percent: u8,
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
-    if let Some(size) = context.size(arg) {
+    if let Some(size) = context.parse_size(arg) {
         // The server stores percentages as negative numbers, so a size of 2^64-5 bytes means 5%.
         return if size.signed() < 0 {
             percent(size.signed().unsigned_abs(), max_percent, Some(Misread::Wraps))
         } else {
-            bounded(size, numeric)
+            size_in_range(size, numeric)
         };
     }
     let number = arg.strip_suffix(b"%").and_then(string2ll).ok_or(ValueError::NotASizeOrPercent)?;
@@ -186,7 +190,7 @@ fn percent(number: u64, max: u8, misread: Option<Misread>) -> Result<ParseOutcom
 
 /// A size within its bounds. Signed and unsigned fields reject the same sizes, because no maximum is between their
 /// two limits.
-fn bounded(size: ParsedSize, numeric: NumericRange) -> Result<ParseOutcome, ValueError> {
+fn size_in_range(size: ParsedSize, numeric: NumericRange) -> Result<ParseOutcome, ValueError> {
     check_range(i128::from(size.bits), numeric)?;
     Ok(ParseOutcome::new(Value::Bytes(size.bits), size.misread))
 }
@@ -204,7 +208,7 @@ mod tests {
     use super::*;
 
     fn bits(text: &str, signed: bool) -> Option<u64> {
-        size(text.as_bytes(), signed).map(|size| size.bits)
+        parse_memory_value(text.as_bytes(), signed).map(|size| size.bits)
     }
 
     #[test]
@@ -226,14 +230,16 @@ mod tests {
 
     #[test]
     fn large_sizes_wrap_or_saturate() {
-        let read = |text: &str, signed| size(text.as_bytes(), signed).map(|size| (size.bits, size.misread));
+        let read = |text: &str, signed| {
+            parse_memory_value(text.as_bytes(), signed).map(|size| (size.bits, size.misread))
+        };
         assert_eq!(read("99999999999gb", false), Some((15_140_462_030_378_500_096, Some(Misread::Wraps))));
-        assert!(size(b"99999999999gb", true).is_some_and(|size| size.signed() < 0));
+        assert!(parse_memory_value(b"99999999999gb", true).is_some_and(|size| size.signed() < 0));
         let saturated = Some((9_223_372_036_854_775_807, Some(Misread::Saturates)));
         assert_eq!(read("18446744073709551615", true), saturated);
         assert_eq!(read("18446744073709551615", false), Some((u64::MAX, None)));
         assert_eq!(read("", false), Some((0, Some(Misread::EmptyIsZero))));
-        assert_eq!(size(&[b'0'; 128], false), None);
-        assert!(size(&[b'0'; 127], false).is_some());
+        assert_eq!(parse_memory_value(&[b'0'; 128], false), None);
+        assert!(parse_memory_value(&[b'0'; 127], false).is_some());
     }
 }

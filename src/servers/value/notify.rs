@@ -1,7 +1,7 @@
 //! `notify-keyspace-events`: classes of events as letters (notify.c).
 
-use super::context::{ParseContext, ParseOutcome, arity};
-use super::enumeration::c_string;
+use super::context::{ParseContext, ParseOutcome, arity_error};
+use super::enumeration::truncate_at_nul;
 use super::error::ValueError;
 use super::value::Value;
 
@@ -35,7 +35,7 @@ impl KeyspaceEvents {
     }
 
     /// Formats the set like `CONFIG GET`. `all` has the letters that the alias `A` stands for in this version.
-    pub fn printed(self, all: &str) -> String {
+    pub fn to_config_get(self, all: &str) -> String {
         if !self.has(KeyspaceEvents::from_letters(all.as_bytes())) {
             return self.letters();
         }
@@ -63,12 +63,12 @@ pub(super) fn read_events(
 ) -> Result<ParseOutcome, ValueError> {
     let [arg] = args else {
         return if context.server.is_before_7() {
-            context.unmatched_arity("one text", args)
+            context.bad_directive_error("one text", args)
         } else {
-            arity("one text", args)
+            arity_error("one text", args)
         };
     };
-    let (letters, misread) = c_string(arg);
+    let (letters, misread) = truncate_at_nul(arg);
     let mut events = KeyspaceEvents::default();
     for &letter in letters {
         let known = all.as_bytes().contains(&letter) || others.as_bytes().contains(&letter);
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn events_are_printed_like_in_notify_c() {
-        let printed = |letters: &[u8], all| KeyspaceEvents::from_letters(letters).printed(all);
+        let printed = |letters: &[u8], all| KeyspaceEvents::from_letters(letters).to_config_get(all);
         assert_eq!(printed(b"Ex", "g$lshzxetd"), "xE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxet"), "AKE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxetd"), "g$lshzxetKE");

@@ -16,7 +16,7 @@ pub(super) fn read_octal(numeric: NumericRange, arg: &[u8]) -> Result<ParseOutco
     }
     match u32::try_from(number.value) {
         Ok(bits) if numeric.min <= i128::from(bits) && i128::from(bits) <= numeric.max => {
-            Ok(ParseOutcome::new(Value::Octal(bits), (!number.digits).then_some(Misread::EmptyIsZero)))
+            Ok(ParseOutcome::new(Value::Octal(bits), (!number.has_digits).then_some(Misread::EmptyIsZero)))
         }
         _ => Err(ValueError::OutOfRange { min: numeric.min, max: numeric.max, octal: true }),
     }
@@ -27,9 +27,9 @@ pub(super) fn read_unchecked_octal(
     context: ParseContext<'_>,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let [arg] = args else { return context.unmatched_arity("one octal number", args) };
+    let [arg] = args else { return context.bad_directive_error("one octal number", args) };
     let number = strtoll(arg, 8);
-    let bits = number.as_unsigned();
+    let bits = number.truncate_to_u32();
     if number.overflow || bits > ALL_PERMISSIONS {
         return Err(ValueError::OutOfRange { min: 0, max: ALL_PERMISSIONS.into(), octal: true });
     }

@@ -1,9 +1,9 @@
 //! `oom-score-adj-values`: three scores for the kernel's OOM killer.
 
 use super::cnum::strtoll;
-use super::context::{ParseContext, ParseOutcome, arity};
+use super::context::{ParseContext, ParseOutcome, arity_error};
 use super::error::{Misread, ValueError};
-use super::resplit::arguments;
+use super::resplit::effective_args;
 use super::value::Value;
 
 /// Three scores between `min` and `max`.
@@ -14,12 +14,12 @@ pub(super) fn read_oom_scores(
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
     let wanted = "three scores";
-    let words = arguments(context.server, args);
+    let words = effective_args(context.server, args);
     if words.len() != 3 {
         return if context.server.is_before_7() {
-            context.unmatched_arity(wanted, args)
+            context.bad_directive_error(wanted, args)
         } else {
-            arity(wanted, args)
+            arity_error(wanted, args)
         };
     }
     let mut scores = [0; 3];
@@ -28,7 +28,7 @@ pub(super) fn read_oom_scores(
         let number = strtoll(word, 10);
         let score = i16::try_from(number.value).ok().filter(|score| (min..=max).contains(score));
         *slot = score.filter(|_| number.rest.is_empty()).ok_or(ValueError::BadOomScore { min, max })?;
-        misread = misread.or((!number.digits).then_some(Misread::EmptyIsZero));
+        misread = misread.or((!number.has_digits).then_some(Misread::EmptyIsZero));
     }
     Ok(ParseOutcome::new(Value::OomScores(scores), misread))
 }

@@ -4,10 +4,10 @@
 use std::fmt;
 
 use super::cnum::{strtoll, until_nul};
-use super::context::{ParseContext, ParseOutcome, arity};
+use super::context::{ParseContext, ParseOutcome, arity_error};
 use super::error::{Misread, ValueError};
-use super::memory::{ParsedSize, size};
-use super::resplit::{arguments, split};
+use super::memory::{ParsedSize, parse_memory_value};
+use super::resplit::{effective_args, split};
 use super::units::format_size;
 use super::value::Value;
 
@@ -16,9 +16,9 @@ use super::value::Value;
 pub struct BufferLimit {
     /// The hard limit in bytes; 0 means no limit.
     pub hard: u64,
-    /// The soft limit in bytes, which applies after [`BufferLimit::seconds`]; 0 means no limit.
+    /// The soft limit in bytes, which applies after [`BufferLimit::soft_seconds`]; 0 means no limit.
     pub soft: u64,
-    pub seconds: i32,
+    pub soft_seconds: i32,
 }
 
 /// The limits per class. A class without one keeps its default.
@@ -48,7 +48,8 @@ impl OutputLimits {
     pub(super) fn with_defaults(self, default: &[u8]) -> OutputLimits {
         let words = split(default).unwrap_or_default();
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        strict_limits(&words, |text| size(text, false)).map_or(self, |(defaults, _)| self.or(defaults))
+        strict_limits(&words, |text| parse_memory_value(text, false))
+            .map_or(self, |(defaults, _)| self.or(defaults))
     }
 
     /// The arguments of one line per class.
@@ -59,7 +60,7 @@ impl OutputLimits {
                     class.to_owned(),
                     format_size(limit.hard),
                     format_size(limit.soft),
-                    limit.seconds.to_string(),
+                    limit.soft_seconds.to_string(),
                 ];
                 words.map(String::into_bytes).to_vec()
             })
@@ -90,7 +91,9 @@ impl fmt::Display for OutputLimits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let classes: Vec<String> = self
             .classes()
-            .map(|((_, class), limit)| format!("{class} {} {} {}", limit.hard, limit.soft, limit.seconds))
+            .map(|((_, class), limit)| {
+                format!("{class} {} {} {}", limit.hard, limit.soft, limit.soft_seconds)
+            })
             .collect();
         f.write_str(&classes.join(" "))
     }
@@ -102,13 +105,13 @@ pub(super) fn read_output_limits(
     strict: bool,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let (limits, misread) = limits_line(context, strict, args)?;
+    let (limits, misread) = parse_limits_line(context, strict, args)?;
     let default = context.facts.default.unwrap_or_default().as_bytes();
     Ok(ParseOutcome::new(Value::OutputLimits(Box::new(limits.with_defaults(default))), misread))
 }
 
 /// The limits that one line sets.
-pub(super) fn limits_line(
+pub(super) fn parse_limits_line(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
@@ -116,18 +119,18 @@ pub(super) fn limits_line(
     if !strict {
         return lenient_limits(context, args);
     }
-    let args = arguments(context.server, args);
+    let args = effective_args(context.server, args);
     let args: Vec<&[u8]> = args.iter().map(Vec::as_slice).collect();
     if args.len().is_multiple_of(4) {
-        strict_limits(&args, |text| context.size(text))
+        strict_limits(&args, |text| context.parse_size(text))
     } else {
-        arity("a class, two sizes and seconds", &args)
+        arity_error("a class, two sizes and seconds", &args)
     }
 }
 
 /// Parses the `CONFIG GET` format, which has every class.
-pub(super) fn parse_printed_limits(words: &[&[u8]]) -> Option<Value> {
-    let (limits, _) = strict_limits(words, |text| size(text, false)).ok()?;
+pub(super) fn parse_config_get_limits(words: &[&[u8]]) -> Option<Value> {
+    let (limits, _) = strict_limits(words, |text| parse_memory_value(text, false)).ok()?;
     let complete = words.len() == 4 * CLASSES.len();
     complete.then_some(Value::OutputLimits(Box::new(limits)))
 }
@@ -141,14 +144,17 @@ fn strict_limits(
     let mut misread = args.is_empty().then_some(Misread::LineIgnored);
     for words in args.chunks_exact(4) {
         let &[class, hard, soft, seconds] = words else { continue };
-        let slot = limits.class_mut(class).ok_or(ValueError::UnknownClass)?;
-        let (Some(hard), Some(soft)) = (size(hard), size(soft)) else { return Err(ValueError::BadLimit) };
+        let slot = limits.class_mut(class).ok_or(ValueError::UnknownClientClass)?;
+        let (Some(hard), Some(soft)) = (size(hard), size(soft)) else {
+            return Err(ValueError::BadOutputBufferLimit);
+        };
         let number = strtoll(seconds, 10);
-        if !number.rest.is_empty() || number.as_int() < 0 {
-            return Err(ValueError::BadLimit);
+        if !number.rest.is_empty() || number.truncate_to_i32() < 0 {
+            return Err(ValueError::BadOutputBufferLimit);
         }
-        *slot = Some(BufferLimit { hard: hard.bits, soft: soft.bits, seconds: number.as_int() });
-        let wraps = (i64::from(number.as_int()) != number.value).then_some(Misread::Wraps);
+        *slot =
+            Some(BufferLimit { hard: hard.bits, soft: soft.bits, soft_seconds: number.truncate_to_i32() });
+        let wraps = (i64::from(number.truncate_to_i32()) != number.value).then_some(Misread::Wraps);
         let empty = seconds.is_empty().then_some(Misread::EmptyIsZero);
         misread = misread.or(hard.misread).or(soft.misread).or(wraps).or(empty);
     }
@@ -161,24 +167,25 @@ fn lenient_limits(
     args: &[&[u8]],
 ) -> Result<(OutputLimits, Option<Misread>), ValueError> {
     let &[class, hard, soft, seconds] = args else {
-        return context.unmatched_arity("a class, two sizes and seconds", args);
+        return context.bad_directive_error("a class, two sizes and seconds", args);
     };
     let mut limits = OutputLimits::default();
-    let slot = limits.class_mut(class).ok_or(ValueError::UnknownClass)?;
-    let (hard, soft, number) = (size(hard, true), size(soft, true), strtoll(seconds, 10));
-    if number.as_int() < 0 {
-        return Err(ValueError::BadLimit);
+    let slot = limits.class_mut(class).ok_or(ValueError::UnknownClientClass)?;
+    let (hard, soft, number) =
+        (parse_memory_value(hard, true), parse_memory_value(soft, true), strtoll(seconds, 10));
+    if number.truncate_to_i32() < 0 {
+        return Err(ValueError::BadOutputBufferLimit);
     }
     *slot = Some(BufferLimit {
         hard: hard.map_or(0, |size| size.bits),
         soft: soft.map_or(0, |size| size.bits),
-        seconds: number.as_int(),
+        soft_seconds: number.truncate_to_i32(),
     });
-    let is_well_formed = hard.is_some() && soft.is_some() && number.digits && number.rest.is_empty();
+    let is_well_formed = hard.is_some() && soft.is_some() && number.has_digits && number.rest.is_empty();
     let negative = [hard, soft].into_iter().flatten().any(|size| size.signed() < 0);
     let misread = if !is_well_formed {
         Some(Misread::NotNumeric)
-    } else if negative || i64::from(number.as_int()) != number.value {
+    } else if negative || i64::from(number.truncate_to_i32()) != number.value {
         Some(Misread::Wraps)
     } else {
         hard.and_then(|size| size.misread).or(soft.and_then(|size| size.misread))

@@ -5,7 +5,7 @@ use std::fmt;
 use super::context::{ParseContext, ParseOutcome};
 use super::error::ValueError;
 use super::float::{FloatSyntax, string2d};
-use super::resplit::arguments;
+use super::resplit::effective_args;
 use super::value::Value;
 
 /// A percentile with the precision that servers print.
@@ -43,12 +43,12 @@ pub(super) fn read_percentiles(
     context: ParseContext<'_>,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let mut args = arguments(context.server, args);
+    let mut args = effective_args(context.server, args);
     if matches!(args.as_slice(), [only] if only.is_empty()) {
         args.clear();
     }
     // Valkey 9 reads numbers without the C library.
-    let syntax = if context.server.is_valkey_from(9, 0) { FloatSyntax::Decimal } else { FloatSyntax::C };
+    let syntax = if context.server.is_valkey_at_least(9, 0) { FloatSyntax::Decimal } else { FloatSyntax::C };
     let percentiles: Result<Vec<Percentile>, ValueError> = args
         .iter()
         .map(|arg| {

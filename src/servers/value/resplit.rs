@@ -8,9 +8,9 @@ use super::context::ServerVersion;
 
 /// The effective arguments of a multi-argument directive. Empty if the quotes are unbalanced, because servers ignore
 /// that error.
-pub(super) fn arguments(server: ServerVersion, args: &[&[u8]]) -> Vec<Vec<u8>> {
+pub(super) fn effective_args(server: ServerVersion, args: &[&[u8]]) -> Vec<Vec<u8>> {
     match args {
-        [arg] if server.resplits() && !arg.is_empty() => split(arg).unwrap_or_default(),
+        [arg] if server.splits_single_argument() && !arg.is_empty() => split(arg).unwrap_or_default(),
         _ => args.iter().map(|arg| arg.to_vec()).collect(),
     }
 }

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use super::cnum::{CNumber, string2ll, strtoll, until_nul};
+use super::cnum::{StrtollResult, string2ll, strtoll, until_nul};
 use super::context::{ParseContext, ParseOutcome};
 use super::error::{Misread, ValueError};
-use super::resplit::arguments;
+use super::resplit::effective_args;
 use super::value::Value;
 
 /// Save after a number of seconds if there were enough changes.
@@ -44,7 +44,7 @@ pub(super) fn read_save(
     strict: bool,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    let (line, misread) = save_line(context, strict, args)?;
+    let (line, misread) = parse_save_line(context, strict, args)?;
     let points = match line {
         SaveLine::Clear => Vec::new(),
         SaveLine::Add(points) => points,
@@ -53,7 +53,7 @@ pub(super) fn read_save(
 }
 
 /// Reads a `save` line, `strict` for 7.0 and later.
-pub(super) fn save_line(
+pub(super) fn parse_save_line(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
@@ -62,13 +62,13 @@ pub(super) fn save_line(
 }
 
 fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueError> {
-    let args = arguments(context.server, args);
+    let args = effective_args(context.server, args);
     if let [arg] = args.as_slice()
         && until_nul(arg).is_empty()
     {
         return Ok((SaveLine::Clear, None));
     }
-    let numbers: Vec<CNumber<'_>> = args.iter().map(|arg| strtoll(arg, 10)).collect();
+    let numbers: Vec<StrtollResult<'_>> = args.iter().map(|arg| strtoll(arg, 10)).collect();
     if !numbers.len().is_multiple_of(2) || numbers.iter().any(|number| !number.rest.is_empty()) {
         return Err(ValueError::BadSavePoints);
     }
@@ -79,7 +79,7 @@ fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, O
         if seconds.value < 1 || changes.value < 0 {
             return Err(ValueError::BadSavePoints);
         }
-        points.push(SavePoint { seconds: seconds.value, changes: changes.as_int() });
+        points.push(SavePoint { seconds: seconds.value, changes: changes.truncate_to_i32() });
         misread = misread.or(detect_misread(*seconds, false)).or(detect_misread(*changes, true));
     }
     Ok((SaveLine::Add(points), misread))
@@ -90,7 +90,8 @@ fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueErro
     match args {
         [seconds, changes] => {
             let (seconds, changes) = (strtoll(seconds, 10), strtoll(changes, 10));
-            let point = SavePoint { seconds: seconds.as_int().into(), changes: changes.as_int() };
+            let point =
+                SavePoint { seconds: seconds.truncate_to_i32().into(), changes: changes.truncate_to_i32() };
             if point.seconds < 1 || point.changes < 0 {
                 return Err(ValueError::BadSavePoints);
             }
@@ -105,7 +106,7 @@ fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueErro
 }
 
 /// Parses the `CONFIG GET` format.
-pub(super) fn parse_printed_points(words: &[&[u8]]) -> Option<Value> {
+pub(super) fn parse_config_get_save(words: &[&[u8]]) -> Option<Value> {
     if matches!(words, [word] if word.is_empty()) {
         return Some(Value::Save(Vec::new()));
     }
@@ -117,10 +118,10 @@ pub(super) fn parse_printed_points(words: &[&[u8]]) -> Option<Value> {
 }
 
 /// How a number is silently changed in an `int` or a `long long`.
-fn detect_misread(number: CNumber<'_>, is_32_bit: bool) -> Option<Misread> {
-    if !number.digits && number.rest.is_empty() {
+fn detect_misread(number: StrtollResult<'_>, is_32_bit: bool) -> Option<Misread> {
+    if !number.has_digits && number.rest.is_empty() {
         Some(Misread::EmptyIsZero)
-    } else if is_32_bit && i64::from(number.as_int()) != number.value {
+    } else if is_32_bit && i64::from(number.truncate_to_i32()) != number.value {
         Some(Misread::Wraps)
     } else {
         number.overflow.then_some(Misread::Saturates)

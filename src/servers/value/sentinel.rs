@@ -15,7 +15,7 @@ use super::cnum::{strtoll, until_nul};
 use super::context::ParseOutcome;
 use super::error::{FailureStage, Misread, ValueError};
 use super::resplit::split;
-use super::spec_value::{ShapeError, SpecValue, scalar};
+use super::spec_value::{ShapeError, SpecValue, scalar_to_arg};
 use super::validate::{Validation, validate_per_version};
 use super::value::Value;
 
@@ -24,7 +24,7 @@ const RUN_ID_LEN: usize = 40;
 
 /// Whether a Sentinel's file has `resolve-hostnames yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum HostNames {
+pub enum HostnamePolicy {
     /// Names are resolved, if the version supports it.
     Resolved,
     /// From 6.2 on, only addresses are accepted.
@@ -38,7 +38,7 @@ pub enum HostNames {
 pub fn validate_sentinel<A: AsRef<[u8]>>(
     directive: &SentinelDirective,
     args: &[A],
-    names: HostNames,
+    names: HostnamePolicy,
     target: &Target,
 ) -> Validation {
     let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
@@ -47,8 +47,8 @@ pub fn validate_sentinel<A: AsRef<[u8]>>(
         let facts = facts.ok_or(ValueError::NotInThisVersion { stage: FailureStage::Parse })?;
         let resolution = match behaviour(target.engine, version) {
             Some(behaviour) if behaviour.host_names => match names {
-                HostNames::Resolved => NameResolution::Always,
-                HostNames::AddressesOnly => NameResolution::Never,
+                HostnamePolicy::Resolved => NameResolution::Always,
+                HostnamePolicy::AddressesOnly => NameResolution::Never,
             },
             _ => NameResolution::Once,
         };
@@ -86,7 +86,7 @@ fn read_line(
     }
     let mut values = Vec::with_capacity(args.len());
     let mut misread = None;
-    for (kind, arg) in in_reading_order(facts.args, args) {
+    for (kind, arg) in in_validation_order(facts.args, args) {
         let (value, arg_misread) = read_arg(facts, kind, arg, resolution)?;
         values.push((kind.name, value));
         misread = misread.or(arg_misread);
@@ -97,7 +97,7 @@ fn read_line(
 }
 
 /// Numbers are checked before addresses (`monitor` rejects its quorum first, then its port).
-fn in_reading_order<'a>(
+fn in_validation_order<'a>(
     kinds: &'static [SentinelArg],
     args: &[&'a [u8]],
 ) -> Vec<(&'static SentinelArg, &'a [u8])> {
@@ -127,11 +127,11 @@ fn read_arg(
             read_host(value, resolution).map(|misread| (value.to_vec(), misread.or(truncated)))
         }
         SentinelArgKind::Executable if value.is_empty() => Err(ValueError::Empty),
-        SentinelArgKind::Id if value.len() != RUN_ID_LEN => Err(ValueError::NotAnId),
+        SentinelArgKind::Id if value.len() != RUN_ID_LEN => Err(ValueError::NotARunId),
         SentinelArgKind::Epoch => {
             let number = strtoll(text, 10);
             let misread = (number.overflow || number.value < 0).then_some(Misread::Saturates);
-            let garbage = (!number.digits || !number.rest.is_empty()).then_some(Misread::NotNumeric);
+            let garbage = (!number.has_digits || !number.rest.is_empty()).then_some(Misread::NotNumeric);
             Ok((number.value.to_string().into_bytes(), garbage.or(misread)))
         }
         // An empty string is ignored if it is also the default, so it does not reset the value.
@@ -249,16 +249,16 @@ pub(crate) fn to_sentinel_lines(
     use crate::servers::catalog::sentinel::SentinelRepeat::Accumulate;
 
     let line = |value: &SpecValue<'_>| {
-        let text = scalar(value).map_err(|_| ShapeError::NestedList)?;
+        let text = scalar_to_arg(value).map_err(|_| ShapeError::NestedList)?;
         split(&text).ok_or(ShapeError::UnbalancedQuotes)
     };
     match value {
         SpecValue::List(items) if facts.repeat == Accumulate => items.iter().map(line).collect(),
         SpecValue::List(items) if facts.args.len() > 1 => {
-            Ok(vec![items.iter().map(scalar).collect::<Result<_, _>>()?])
+            Ok(vec![items.iter().map(scalar_to_arg).collect::<Result<_, _>>()?])
         }
         value if facts.args.len() > 1 => Ok(vec![line(value)?]),
-        value => Ok(vec![vec![scalar(value)?]]),
+        value => Ok(vec![vec![scalar_to_arg(value)?]]),
     }
 }
 
@@ -276,7 +276,12 @@ mod tests {
 
     fn validated(name: &str, args: &[&str]) -> Validation {
         let target = target(Engine::Redis, "7.0");
-        validate_sentinel(directive(Engine::Redis, name).unwrap(), args, HostNames::AddressesOnly, &target)
+        validate_sentinel(
+            directive(Engine::Redis, name).unwrap(),
+            args,
+            HostnamePolicy::AddressesOnly,
+            &target,
+        )
     }
 
     fn verdict(name: &str, args: &[&str]) -> Verdict {
@@ -311,9 +316,9 @@ mod tests {
         let verdict_for = |versions, names| {
             validate_sentinel(monitor, &args, names, &target(Engine::Redis, versions)).verdict
         };
-        assert_eq!(verdict_for("6.0", HostNames::AddressesOnly), Verdict::Reinterpreted);
-        assert_eq!(verdict_for("6.2", HostNames::AddressesOnly), Verdict::Rejected);
-        assert_eq!(verdict_for("6.2", HostNames::Resolved), Verdict::Accepted);
+        assert_eq!(verdict_for("6.0", HostnamePolicy::AddressesOnly), Verdict::Reinterpreted);
+        assert_eq!(verdict_for("6.2", HostnamePolicy::AddressesOnly), Verdict::Rejected);
+        assert_eq!(verdict_for("6.2", HostnamePolicy::Resolved), Verdict::Accepted);
         for good in ["10.0.0.1", "127.1", "0x7f.1", "017.0.0.1", "4294967295", "::1", "fe80::1"] {
             assert_eq!(verdict("monitor", &[good, "1", "1"]), Verdict::Accepted, "{good}");
         }
@@ -343,7 +348,7 @@ mod tests {
         assert_eq!(verdict("auth-pass", &[]), Verdict::Rejected);
         let names = directive(Engine::Redis, "resolve-hostnames").unwrap();
         let old = target(Engine::Redis, "6.0");
-        let validation = validate_sentinel(names, &["yes"], HostNames::Resolved, &old);
+        let validation = validate_sentinel(names, &["yes"], HostnamePolicy::Resolved, &old);
         assert_eq!(
             validation.rejection().unwrap().1,
             &ValueError::NotInThisVersion { stage: FailureStage::Parse }

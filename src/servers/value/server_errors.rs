@@ -13,13 +13,15 @@ impl ValueError {
     pub fn server_message(&self, target: &Target) -> Option<String> {
         let is_before_7 = target.versions.last < Version::new(7, 0, 0);
         let text = match self {
-            _ if self.stage() == FailureStage::Start => return None,
-            ValueError::NotInThisVersion { .. } | ValueError::NotInAFile => {
+            _ if self.stage() == FailureStage::Startup => return None,
+            ValueError::NotInThisVersion { .. } | ValueError::ConfigSetOnly => {
                 "Bad directive or wrong number of arguments"
             }
             ValueError::NotABool => "argument must be 'yes' or 'no'",
             ValueError::NotInEnum { words } => return Some(enum_error(is_before_7, words)),
-            ValueError::ExclusiveWords(..) => "shutdown options SAVE and NOSAVE can't be used simultaneously",
+            ValueError::ConflictingFlags(..) => {
+                "shutdown options SAVE and NOSAVE can't be used simultaneously"
+            }
             ValueError::NotAnInteger(_) => "argument couldn't be parsed into an integer",
             ValueError::NotAnOctal => "argument couldn't be parsed as an octal number",
             ValueError::NotASize | ValueError::MemoryTooLarge => "argument must be a memory value",
@@ -35,7 +37,7 @@ impl ValueError {
                 return Some(format!("percentage argument must be less or equal to {max}"));
             }
             ValueError::BadSavePoints => "Invalid save parameters",
-            ValueError::BadTemplate => "template format is invalid or contains unknown variables",
+            ValueError::BadProcTitleTemplate => "template format is invalid or contains unknown variables",
             ValueError::NotIpV4 => "Invalid IPv4 address",
             ValueError::NotIpV6 => "Invalid IPv6 address",
             ValueError::BadPercentile => "Invalid latency-tracking-info-percentiles parameters",

@@ -1,6 +1,6 @@
 //! Converts a value from a spec into lines of a configuration file.
 
-use crate::servers::catalog::{Directive, DirectiveFacts, Repeat, SpecialSyntax, ValueKind, Version};
+use crate::servers::catalog::{Directive, DirectiveFacts, RepeatBehavior, SpecialSyntax, ValueKind, Version};
 use crate::servers::text::conf::quote_conf;
 
 use super::resplit::split;
@@ -27,7 +27,7 @@ pub enum ShapeError {
     NestedList,
     /// Octal numbers must be strings: TOML would read them as decimal numbers.
     #[error("write the octal number as a string, such as \"770\"")]
-    OctalAsText,
+    OctalMustBeString,
     #[error("a quote is not closed")]
     UnbalancedQuotes,
     #[error("this version does not know the directive")]
@@ -59,13 +59,13 @@ pub fn to_conf_lines(
     let facts = directive.at(version).ok_or(ShapeError::NotInThisVersion)?;
     let octal = matches!(facts.kind, ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal));
     if octal && matches!(value, SpecValue::Integer(_)) {
-        return Err(ShapeError::OctalAsText);
+        return Err(ShapeError::OctalMustBeString);
     }
     match (layout(facts), value) {
         (ArgLayout::SingleArgLines, SpecValue::List(items)) => {
-            items.iter().map(|item| Ok(vec![scalar(item)?])).collect()
+            items.iter().map(|item| Ok(vec![scalar_to_arg(item)?])).collect()
         }
-        (ArgLayout::Single | ArgLayout::SingleArgLines, value) => Ok(vec![vec![scalar(value)?]]),
+        (ArgLayout::Single | ArgLayout::SingleArgLines, value) => Ok(vec![vec![scalar_to_arg(value)?]]),
         (_, SpecValue::List(items)) if items.is_empty() => Ok(empty_list_lines(facts)),
         (ArgLayout::Arguments, SpecValue::List(items)) => {
             Ok(vec![items.iter().map(list_item).collect::<Result<_, ShapeError>>()?])
@@ -82,7 +82,7 @@ pub(crate) fn takes_list(facts: &DirectiveFacts) -> bool {
 
 /// The arguments of a line as one string, which [`to_conf_lines`] splits into them again. Bytes that are not UTF-8 are
 /// escaped if the directive splits its value, else replaced.
-pub(crate) fn line_text(facts: &DirectiveFacts, args: &[&[u8]]) -> String {
+pub(crate) fn args_to_spec_string(facts: &DirectiveFacts, args: &[&[u8]]) -> String {
     match (layout(facts), args) {
         (ArgLayout::Single | ArgLayout::SingleArgLines, [only]) => String::from_utf8_lossy(only).into_owned(),
         (_, [[]]) => String::new(),
@@ -111,7 +111,7 @@ fn layout(facts: &DirectiveFacts) -> ArgLayout {
             | SpecialSyntax::Sentinel,
         ) => ArgLayout::Lines,
         ValueKind::Special(SpecialSyntax::Include { .. }) => ArgLayout::SingleArgLines,
-        _ if facts.repeat == Repeat::Accumulate => ArgLayout::SingleArgLines,
+        _ if facts.repeat == RepeatBehavior::Accumulate => ArgLayout::SingleArgLines,
         _ => ArgLayout::Single,
     }
 }
@@ -139,10 +139,10 @@ fn line(value: &SpecValue<'_>) -> Result<Vec<Vec<u8>>, ShapeError> {
 }
 
 fn list_item(value: &SpecValue<'_>) -> Result<Vec<u8>, ShapeError> {
-    scalar(value).map_err(|_| ShapeError::NestedList)
+    scalar_to_arg(value).map_err(|_| ShapeError::NestedList)
 }
 
-pub(super) fn scalar(value: &SpecValue<'_>) -> Result<Vec<u8>, ShapeError> {
+pub(super) fn scalar_to_arg(value: &SpecValue<'_>) -> Result<Vec<u8>, ShapeError> {
     Ok(match value {
         SpecValue::Bool(true) => b"yes".to_vec(),
         SpecValue::Bool(false) => b"no".to_vec(),

@@ -55,7 +55,7 @@ fn target_and_directive() -> impl Strategy<Value = (Target, &'static Directive)>
 
 /// The effective value of some lines.
 fn folded(directive: &Directive, lines: &[Vec<Vec<u8>>], target: &Target) -> Option<Value> {
-    fold_lines(directive, lines, target).value().cloned()
+    combine_lines(directive, lines, target).value().cloned()
 }
 
 proptest! {
@@ -82,13 +82,13 @@ proptest! {
         let Some(value) = validation.value().filter(|value| !matches!(value, Value::Args(_))) else {
             return Ok(());
         };
-        let printed = value.printed(directive, version);
+        let printed = value.to_config_get(directive, version);
         let reparsed = parse_config_get(directive, target.engine, version, &printed);
         // Events for new keys are not printed next to `A`, and an address with whitespace is printed as two.
-        if !matches!(value, Value::Events(_) | Value::Addresses(_) | Value::Primary(_)) {
+        if !matches!(value, Value::Events(_) | Value::Addresses(_) | Value::ReplicaOf(_)) {
             prop_assert_eq!(reparsed.as_ref(), Some(value));
         }
-        prop_assert_eq!(reparsed.map(|reparsed| reparsed.printed(directive, version)), Some(printed));
+        prop_assert_eq!(reparsed.map(|reparsed| reparsed.to_config_get(directive, version)), Some(printed));
     }
 
     #[test]
@@ -97,7 +97,7 @@ proptest! {
         lines in prop::collection::vec(prop::collection::vec(word(), 0..4), 0..4),
     ) {
         let target = Target { versions: VersionRange::minor(target.versions.first.major, target.versions.first.minor), ..target };
-        let folded = fold_lines(directive, &lines, &target);
+        let folded = combine_lines(directive, &lines, &target);
         for validation in &folded.validations {
             prop_assert!(!validation.outcomes.is_empty());
             prop_assert_eq!(validation.outcomes[0].versions.first, target.versions.first);
@@ -128,7 +128,7 @@ fn every_default_round_trips() {
                 let Some(default) = directive.at(version).and_then(|facts| facts.default) else { continue };
                 let written = SpecValue::Text(default);
                 let lines = to_conf_lines(directive, &written, version).unwrap();
-                let folded = fold_lines(directive, &lines, &target);
+                let folded = combine_lines(directive, &lines, &target);
                 // 6.x prints save points and limits in a form that it does not accept in a file, and the empty
                 // defaults of `preload-file` and `replicaof` cannot be written.
                 let unreadable = target.versions.first < Version::new(7, 0, 0)
@@ -137,12 +137,15 @@ fn every_default_round_trips() {
                     .rejection()
                     .is_some_and(|(_, r)| matches!(r, ValueError::TestBuildsOnly { .. }));
                 let config_set_only =
-                    folded.validations[0].rejection().is_some_and(|(_, r)| *r == ValueError::NotInAFile);
-                if unreadable || test_build || config_set_only || ["preload-file", "replicaof"].contains(&directive.name)
+                    folded.validations[0].rejection().is_some_and(|(_, r)| *r == ValueError::ConfigSetOnly);
+                if unreadable
+                    || test_build
+                    || config_set_only
+                    || ["preload-file", "replicaof"].contains(&directive.name)
                 {
                     continue;
                 }
-                let printed = folded.value().map(|value| value.printed(directive, version));
+                let printed = folded.value().map(|value| value.to_config_get(directive, version));
                 assert_eq!(
                     printed.as_deref(),
                     Some(default.as_bytes()),
@@ -223,10 +226,10 @@ fn lines_accumulate_or_replace_each_other() {
     let target = exactly(Engine::Redis, "7.2.6");
     let value = |name: &str, lines: &[&[&str]]| {
         let lines: Vec<Vec<&str>> = lines.iter().map(|line| line.to_vec()).collect();
-        let folded = fold_lines(redis(name), &lines, &target);
+        let folded = combine_lines(redis(name), &lines, &target);
         folded
             .value()
-            .map(|value| String::from_utf8(value.printed(redis(name), target.versions.first)).unwrap())
+            .map(|value| String::from_utf8(value.to_config_get(redis(name), target.versions.first)).unwrap())
     };
     assert_eq!(value("save", &[&["900", "1"], &[""], &["60", "5"]]).as_deref(), Some("60 5"));
     assert_eq!(value("save", &[&["900", "1"], &["60", "5"]]).as_deref(), Some("900 1 60 5"));
@@ -238,7 +241,7 @@ fn lines_accumulate_or_replace_each_other() {
         Some("normal 1 2 3 slave 1048576 1048576 1 pubsub 33554432 8388608 60")
     );
     let users = [vec!["a", "on"], vec!["b", "off"]];
-    assert_eq!(fold_lines(redis("user"), &users, &target).values.len(), 2);
+    assert_eq!(combine_lines(redis("user"), &users, &target).values.len(), 2);
 }
 
 #[test]
@@ -274,7 +277,7 @@ fn spec_values_convert_to_conf_lines() {
     assert_eq!(lines("requirepass", &SpecValue::Text("a b")).unwrap(), [["a b"]]);
     assert_eq!(lines("requirepass", &list(&["a"])), Err(ShapeError::UnexpectedList));
     assert_eq!(lines("bind", &SpecValue::List(vec![list(&["x"])])), Err(ShapeError::NestedList));
-    assert_eq!(lines("unixsocketperm", &SpecValue::Integer(0o770)), Err(ShapeError::OctalAsText));
+    assert_eq!(lines("unixsocketperm", &SpecValue::Integer(0o770)), Err(ShapeError::OctalMustBeString));
     assert_eq!(lines("save", &SpecValue::Text("\"900 1")), Err(ShapeError::UnbalancedQuotes));
 }
 
@@ -287,7 +290,7 @@ fn detects_combinations_that_prevent_startup() {
     let on = Value::Bool(true);
     let port = |number| Value::Integer(number);
     let text = |text: &str| Value::Text(text.as_bytes().to_vec());
-    let primary = Value::Primary(Some(PrimaryAddress { host: b"h".to_vec(), port: 1 }));
+    let primary = Value::ReplicaOf(Some(PrimaryAddress { host: b"h".to_vec(), port: 1 }));
     assert_eq!(errors(&[], "7.2.6"), []);
     assert_eq!(errors(&[("aclfile", text("/users.acl"))], "7.2.6"), [StartupError::UsersAndAclFile]);
     assert_eq!(
@@ -295,7 +298,7 @@ fn detects_combinations_that_prevent_startup() {
         [StartupError::ReplicaofInCluster]
     );
     assert_eq!(errors(&[("tls-port", port(1))], "7.2.6"), [StartupError::TlsWithoutCertificate]);
-    let bus = StartupError::ClusterBusPort { port: 60_000, max: 55_535 };
+    let bus = StartupError::ClusterBusPortTooHigh { port: 60_000, max: 55_535 };
     let cluster = [("cluster-enabled", on), ("port", port(60_000))];
     assert_eq!(errors(&cluster, "7.2.6"), [bus]);
     let with_cluster_port = [cluster.as_slice(), &[("cluster-port", port(7000))]].concat();
@@ -311,10 +314,19 @@ fn unknown_directives_fail_depending_on_version_and_modules() {
     let plain = |version| exactly(Engine::Redis, version);
     let with_modules =
         Target { build: Build { modules: Modules::ANY, ..FULL_BUILD }, ..exactly(Engine::Redis, "8.0.2") };
-    assert_eq!(unknown_directive("no.such", 1, &plain("6.2.16")), UnknownDirectiveOutcome::Fatal);
-    assert_eq!(unknown_directive("no.such", 1, &plain("7.2.6")), UnknownDirectiveOutcome::FatalLater);
-    assert_eq!(unknown_directive("no.such", 0, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
-    assert_eq!(unknown_directive("nosuch", 1, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
-    assert_eq!(unknown_directive("nosuch", 1, &plain("8.0.2")), UnknownDirectiveOutcome::FatalLater);
-    assert_eq!(unknown_directive("nosuch", 1, &with_modules), UnknownDirectiveOutcome::MaybeModuleSetting);
+    assert_eq!(unknown_directive_outcome("no.such", 1, &plain("6.2.16")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(
+        unknown_directive_outcome("no.such", 1, &plain("7.2.6")),
+        UnknownDirectiveOutcome::FatalAfterParsing
+    );
+    assert_eq!(unknown_directive_outcome("no.such", 0, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(unknown_directive_outcome("nosuch", 1, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(
+        unknown_directive_outcome("nosuch", 1, &plain("8.0.2")),
+        UnknownDirectiveOutcome::FatalAfterParsing
+    );
+    assert_eq!(
+        unknown_directive_outcome("nosuch", 1, &with_modules),
+        UnknownDirectiveOutcome::MaybeModuleSetting
+    );
 }

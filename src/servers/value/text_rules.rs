@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::servers::catalog::TextRule;
+use crate::servers::catalog::StringValidator;
 
 use super::context::{ParseContext, ParseOutcome};
-use super::enumeration::c_string;
+use super::enumeration::truncate_at_nul;
 use super::error::ValueError;
 use super::value::Value;
 
@@ -18,71 +18,76 @@ const ANNOUNCED_IP_LIMIT: u32 = 45;
 const HASH_SEED_LIMIT: u32 = 256;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct TextConstraints {
-    pub(super) rule: Option<TextRule>,
+pub(super) struct StringConstraints {
+    pub(super) validator: Option<StringValidator>,
     pub(super) max_bytes: Option<u32>,
     /// Whether text after a NUL byte is kept.
-    pub(super) binary: bool,
+    pub(super) binary_safe: bool,
 }
 
 pub(super) fn read_text(
     context: ParseContext<'_>,
-    constraints: TextConstraints,
+    constraints: StringConstraints,
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
-    let (text, misread) = if constraints.binary { (arg, None) } else { c_string(arg) };
+    let (text, misread) = if constraints.binary_safe { (arg, None) } else { truncate_at_nul(arg) };
     if let Some(max) = constraints.max_bytes {
         check_length(text, max)?;
     }
-    if let Some(rule) = constraints.rule {
-        check_rule(context, rule, text, arg)?;
+    if let Some(rule) = constraints.validator {
+        run_validator(context, rule, text, arg)?;
     }
     Ok(ParseOutcome::new(Value::Text(text.to_vec()), misread))
 }
 
 /// Checks that a string follows a rule. Most rules stop at the first NUL byte, except those of Valkey 9.1 and for node
 /// names.
-fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]) -> Result<(), ValueError> {
+fn run_validator(
+    context: ParseContext<'_>,
+    rule: StringValidator,
+    text: &[u8],
+    raw: &[u8],
+) -> Result<(), ValueError> {
     match rule {
-        TextRule::FileName => check_base_name(text),
-        TextRule::NonEmptyFileName | TextRule::DirName => {
+        StringValidator::FileName => check_base_name(text),
+        StringValidator::NonEmptyFileName | StringValidator::DirName => {
             not_empty(text).and_then(|()| check_base_name(text))
         }
-        TextRule::ClusterConfigFile => not_empty(text),
-        TextRule::ProcTitleTemplate => check_title_template(text),
-        TextRule::AnnouncedHostname => {
+        StringValidator::ClusterConfigFile => not_empty(text),
+        StringValidator::ProcTitleTemplate => check_title_template(text),
+        StringValidator::AnnouncedHostname => {
             check_length(text, HOST_NAME_LIMIT)?;
             check_bytes(text, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'))
         }
-        TextRule::AnnouncedNodename if context.server.has_strict_valkey_node_names() => {
+        StringValidator::AnnouncedNodename if context.server.has_strict_valkey_node_names() => {
             check_bytes(raw, is_announce_char)
         }
-        TextRule::AnnouncedNodename if context.server.is_redis_from(8, 6, 3) => {
+        StringValidator::AnnouncedNodename if context.server.is_redis_at_least(8, 6, 3) => {
             check_bytes(raw, |byte| is_announce_char(byte) && byte != b':')
         }
-        TextRule::AnnouncedNodename => {
-            check_bytes(raw, |byte| is_aux_char(byte, context.server.is_valkey_from(8, 0)))
+        StringValidator::AnnouncedNodename => {
+            check_bytes(raw, |byte| is_aux_char(byte, context.server.is_valkey_at_least(8, 0)))
         }
-        TextRule::AnnouncedIp => {
+        StringValidator::AnnouncedIp => {
             check_length(text, ANNOUNCED_IP_LIMIT).and_then(|()| check_bytes(raw, is_announce_char))
         }
-        TextRule::Ip => empty_or(text, |text| text.parse::<IpAddr>().is_ok(), ValueError::NotIp),
-        TextRule::IpOrHostname
+        StringValidator::Ip => empty_or(text, |text| text.parse::<IpAddr>().is_ok(), ValueError::NotIp),
+        StringValidator::IpOrHostname
             if std::str::from_utf8(text).is_ok_and(|text| text.parse::<IpAddr>().is_ok()) =>
         {
             Ok(())
         }
-        TextRule::IpOrHostname => {
+        StringValidator::IpOrHostname => {
             check_length(text, ANNOUNCED_IP_LIMIT)?;
-            check_rule(context, TextRule::AnnouncedHostname, text, raw)
+            run_validator(context, StringValidator::AnnouncedHostname, text, raw)
         }
-        TextRule::EmptyOrNotBlank if text.is_empty() || !text.trim_ascii().is_empty() => Ok(()),
-        TextRule::EmptyOrNotBlank => Err(ValueError::Empty),
-        TextRule::IpV4 => empty_or(text, |text| text.parse::<Ipv4Addr>().is_ok(), ValueError::NotIpV4),
-        TextRule::IpV6 => empty_or(text, |text| text.parse::<Ipv6Addr>().is_ok(), ValueError::NotIpV6),
-        TextRule::PreloadFile if text.starts_with(b"aof:/") || text.starts_with(b"rdb:/") => Ok(()),
-        TextRule::PreloadFile => Err(ValueError::NotAPreloadFile),
-        TextRule::DbHashSeed => check_length(text, HASH_SEED_LIMIT),
+        StringValidator::EmptyOrNotBlank if text.is_empty() || !text.trim_ascii().is_empty() => Ok(()),
+        StringValidator::EmptyOrNotBlank => Err(ValueError::Empty),
+        StringValidator::IpV4 => empty_or(text, |text| text.parse::<Ipv4Addr>().is_ok(), ValueError::NotIpV4),
+        StringValidator::IpV6 => empty_or(text, |text| text.parse::<Ipv6Addr>().is_ok(), ValueError::NotIpV6),
+        StringValidator::PreloadFile if text.starts_with(b"aof:/") || text.starts_with(b"rdb:/") => Ok(()),
+        StringValidator::PreloadFile => Err(ValueError::NotAPreloadFile),
+        StringValidator::DbHashSeed => check_length(text, HASH_SEED_LIMIT),
     }
 }
 
@@ -136,12 +141,12 @@ fn check_title_template(text: &[u8]) -> Result<(), ValueError> {
         } else if let Some(tail) = rest.strip_prefix(b"{") {
             (rest, has_text) = (tail, true);
         } else {
-            let end = rest.iter().position(|b| *b == b'}').ok_or(ValueError::BadTemplate)?;
-            has_text |= expands_to_text(&rest[..end]).ok_or(ValueError::BadTemplate)?;
+            let end = rest.iter().position(|b| *b == b'}').ok_or(ValueError::BadProcTitleTemplate)?;
+            has_text |= expands_to_text(&rest[..end]).ok_or(ValueError::BadProcTitleTemplate)?;
             rest = &rest[end + 1..];
         }
     }
-    if has_text { Ok(()) } else { Err(ValueError::BadTemplate) }
+    if has_text { Ok(()) } else { Err(ValueError::BadProcTitleTemplate) }
 }
 
 /// Whether a variable has a value when the file is checked; `None` for an unknown variable. The title is still empty

@@ -1,14 +1,14 @@
 //! Validates the arguments of one directive against every version of a target.
 
 use crate::servers::catalog::{
-    Directive, Revision, SpecialSyntax, Target, ValueKind, Version, VersionRange, Versioned, Visibility,
-    WithoutFeature,
+    ConfigGetVisibility, Directive, MissingFeatureBehavior, Revision, SpecialSyntax, Target, ValueKind,
+    Version, VersionRange, Versioned,
 };
 
-use super::bind::{BindRules, read_addresses};
+use super::bind::{AddressListSyntax, read_addresses};
 use super::cnum::until_nul;
-use super::context::{ParseContext, ParseOutcome, RESPLIT_SINCE, ServerVersion, arity, single_arg};
-use super::enumeration::{read_bool, read_flags, read_word};
+use super::context::{ParseContext, ParseOutcome, RESPLIT_SINCE, ServerVersion, arity_error, single_arg};
+use super::enumeration::{read_bool, read_enum, read_flags};
 use super::error::{FailureStage, Misread, ValueError};
 use super::integer::read_integer;
 use super::memory::{read_memory, read_memory_or_percent, read_unchecked_memory};
@@ -17,9 +17,9 @@ use super::octal::{read_octal, read_unchecked_octal};
 use super::oom::read_oom_scores;
 use super::output_limits::read_output_limits;
 use super::percentiles::read_percentiles;
-use super::primary::read_primary;
+use super::primary::read_replicaof;
 use super::save::read_save;
-use super::text_rules::{TextConstraints, read_text};
+use super::text_rules::{StringConstraints, read_text};
 use super::value::Value;
 
 /// The verdict on a value over all versions of a target.
@@ -98,7 +98,7 @@ impl Validation {
 /// Compares values across versions, in which a boolean setting may have become an enum.
 fn is_equivalent(left: &Value, right: &Value) -> bool {
     match (left, right) {
-        (Value::Bool(flag), Value::Word(word)) | (Value::Word(word), Value::Bool(flag)) => {
+        (Value::Bool(flag), Value::Enum(word)) | (Value::Enum(word), Value::Bool(flag)) => {
             *word == if *flag { "yes" } else { "no" }
         }
         _ => left == right,
@@ -114,7 +114,7 @@ pub fn validate_directive<A: AsRef<[u8]>>(directive: &Directive, args: &[A], tar
     validate_per_version(directive, target, &[RESPLIT_SINCE], |facts, version| {
         let server = ServerVersion { engine: target.engine, version };
         match facts {
-            None => Err(ValueError::NotInThisVersion { stage: server.unmatched_stage(args.len()) }),
+            None => Err(ValueError::NotInThisVersion { stage: server.bad_directive_stage(args.len()) }),
             Some(facts) => read(ParseContext { directive, facts, server, build: target.build }, &args),
         }
     })
@@ -196,24 +196,31 @@ fn previous_patch(version: Version) -> Version {
 pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOutcome, ValueError> {
     let missing_feature = context.missing_feature();
     if let Some(feature) =
-        missing_feature.filter(|_| context.facts.without_feature == WithoutFeature::Unknown)
+        missing_feature.filter(|_| context.facts.without_feature == MissingFeatureBehavior::Unknown)
     {
-        return Err(ValueError::NeedsFeature { feature, stage: context.server.unmatched_stage(args.len()) });
+        return Err(ValueError::NeedsFeature {
+            feature,
+            stage: context.server.bad_directive_stage(args.len()),
+        });
     }
-    if context.facts.shown == Visibility::SpecialBuilds {
-        return Err(ValueError::TestBuildsOnly { stage: context.server.unmatched_stage(args.len()) });
+    if context.facts.shown == ConfigGetVisibility::SpecialBuilds {
+        return Err(ValueError::TestBuildsOnly { stage: context.server.bad_directive_stage(args.len()) });
     }
-    let mut parsed = read_kind(context, args)?;
-    let no_effect = missing_feature.filter(|_| context.facts.without_feature == WithoutFeature::NoEffect);
+    let mut parsed = read_value_by_kind(context, args)?;
+    let no_effect =
+        missing_feature.filter(|_| context.facts.without_feature == MissingFeatureBehavior::NoEffect);
     parsed.misread = parsed.misread.or(no_effect.map(Misread::NoEffect));
     Ok(parsed)
 }
 
 /// Parses the arguments without checking that the build has the directive.
-pub(super) fn read_kind(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOutcome, ValueError> {
+pub(super) fn read_value_by_kind(
+    context: ParseContext<'_>,
+    args: &[&[u8]],
+) -> Result<ParseOutcome, ValueError> {
     match context.facts.kind {
         ValueKind::Bool => read_bool(context, single_arg(args)?),
-        ValueKind::Enum(words) => read_word(context, words, single_arg(args)?),
+        ValueKind::Enum(words) => read_enum(context, words, single_arg(args)?),
         ValueKind::Flags(words) => read_flags(context, words, args),
         ValueKind::Integer(numeric) => read_integer(context, numeric, single_arg(args)?),
         ValueKind::Memory(numeric) => read_memory(context, numeric, single_arg(args)?),
@@ -221,12 +228,14 @@ pub(super) fn read_kind(context: ParseContext<'_>, args: &[&[u8]]) -> Result<Par
             read_memory_or_percent(context, numeric, max_percent, single_arg(args)?)
         }
         ValueKind::Octal(numeric) => read_octal(numeric, single_arg(args)?),
-        ValueKind::Text { rule, max_bytes, binary, .. } => {
-            read_text(context, TextConstraints { rule, max_bytes, binary }, single_arg(args)?)
-        }
+        ValueKind::Text { rule, max_bytes, binary, .. } => read_text(
+            context,
+            StringConstraints { validator: rule, max_bytes, binary_safe: binary },
+            single_arg(args)?,
+        ),
         ValueKind::Ignored => match args {
             [_] => Ok(ParseOutcome::new(as_args(args), Some(Misread::Ignored))),
-            _ => context.unmatched_arity("one value", args),
+            _ => context.bad_directive_error("one value", args),
         },
         ValueKind::Special(special) => read_special(context, special, args),
     }
@@ -239,20 +248,20 @@ fn read_special(
 ) -> Result<ParseOutcome, ValueError> {
     match special {
         SpecialSyntax::Bind { min_addresses: min, max_addresses: max, optional_prefix } => {
-            read_addresses(context, BindRules { min, max, optional_prefix }, args)
+            read_addresses(context, AddressListSyntax { min, max, optional_prefix }, args)
         }
         SpecialSyntax::ClientOutputBufferLimit { strict } => read_output_limits(context, strict, args),
         SpecialSyntax::Dir => match args {
             [path] => Ok(ParseOutcome::exact(Value::Text(until_nul(path).to_vec()))),
-            _ if context.server.is_before_7() => context.unmatched_arity("one folder", args),
-            _ => arity("one folder", args),
+            _ if context.server.is_before_7() => context.bad_directive_error("one folder", args),
+            _ => arity_error("one folder", args),
         },
         SpecialSyntax::Include { .. } => read_statement(context, "one path", 1..=1, args),
         SpecialSyntax::LatencyTrackingInfoPercentiles => read_percentiles(context, args),
         SpecialSyntax::Loadmodule => read_statement(context, "a path and arguments", 1..=usize::MAX, args),
         SpecialSyntax::NotifyKeyspaceEvents { all, others } => read_events(context, all, others, args),
         SpecialSyntax::OomScoreAdjValues { min, max } => read_oom_scores(context, min, max, args),
-        SpecialSyntax::Replicaof { port_checked } => read_primary(context, port_checked, args),
+        SpecialSyntax::Replicaof { port_checked } => read_replicaof(context, port_checked, args),
         SpecialSyntax::RenameCommand => read_statement(context, "a command and its new name", 2..=2, args),
         SpecialSyntax::Save { strict } => read_save(context, strict, args),
         SpecialSyntax::Sentinel if args.is_empty() => {
@@ -262,7 +271,7 @@ fn read_special(
         SpecialSyntax::User => read_statement(context, "a name and rules", 1..=usize::MAX, args),
         SpecialSyntax::UncheckedMemory => read_unchecked_memory(context, args),
         SpecialSyntax::UncheckedOctal => read_unchecked_octal(context, args),
-        SpecialSyntax::NotInFiles => Err(ValueError::NotInAFile),
+        SpecialSyntax::NotInFiles => Err(ValueError::ConfigSetOnly),
     }
 }
 
@@ -276,7 +285,7 @@ fn read_statement(
     if arg_count.contains(&args.len()) {
         Ok(ParseOutcome::exact(as_args(args)))
     } else {
-        context.unmatched_arity(wanted, args)
+        context.bad_directive_error(wanted, args)
     }
 }
 

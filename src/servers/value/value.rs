@@ -20,7 +20,7 @@ pub enum Value {
     /// `yes` or `no`.
     Bool(bool),
     /// An enum value, as printed by the server.
-    Word(&'static str),
+    Enum(&'static str),
     /// Distinct flag names in the server's order. Never empty, because "no flags" is a keyword too, such as `default`.
     Flags(Vec<&'static str>),
     /// A number in the directive's unit.
@@ -46,7 +46,7 @@ pub enum Value {
     /// Scores of a primary, a replica and a background child process.
     OomScores([i16; 3]),
     /// The primary of a replica; `None` for `no one`.
-    Primary(Option<PrimaryAddress>),
+    ReplicaOf(Option<PrimaryAddress>),
     /// The arguments of a directive that is a command (`user`, `loadmodule`, `rename-command`, `include`).
     Args(Vec<Vec<u8>>),
 }
@@ -68,16 +68,16 @@ impl Value {
         }
     }
 
-    pub fn as_bytes(&self) -> Option<u64> {
+    pub fn as_byte_count(&self) -> Option<u64> {
         match self {
             Value::Bytes(bytes) => Some(*bytes),
             _ => None,
         }
     }
 
-    pub(crate) fn as_word(&self) -> Option<&'static str> {
+    pub(crate) fn as_enum(&self) -> Option<&'static str> {
         match self {
-            Value::Word(word) => Some(word),
+            Value::Enum(word) => Some(word),
             _ => None,
         }
     }
@@ -90,10 +90,10 @@ impl Value {
     }
 
     /// What `CONFIG GET` prints for the value, byte for byte.
-    pub fn printed(&self, directive: &Directive, version: Version) -> Vec<u8> {
+    pub fn to_config_get(&self, directive: &Directive, version: Version) -> Vec<u8> {
         match self {
             Value::Bool(yes) => yes_or_no(*yes).to_vec(),
-            Value::Word(word) => word.as_bytes().to_vec(),
+            Value::Enum(word) => word.as_bytes().to_vec(),
             Value::Flags(words) => words.join(" ").into_bytes(),
             Value::Integer(number) => number.to_string().into_bytes(),
             Value::Bytes(bytes) => bytes.to_string().into_bytes(),
@@ -107,11 +107,11 @@ impl Value {
             Value::OutputLimits(limits) => {
                 limits.with_defaults(default_of(directive, version)).to_string().into_bytes()
             }
-            Value::Events(events) => events.printed(all_events(directive, version)).into_bytes(),
+            Value::Events(events) => events.to_config_get(all_events(directive, version)).into_bytes(),
             Value::Percentiles(percentiles) => join_with_spaces(percentiles),
             Value::OomScores(scores) => join_with_spaces(scores),
-            Value::Primary(None) => Vec::new(),
-            Value::Primary(Some(primary)) => primary.printed(),
+            Value::ReplicaOf(None) => Vec::new(),
+            Value::ReplicaOf(Some(primary)) => primary.to_config_get(),
             Value::Args(args) => args.join(&b' '),
         }
     }
@@ -121,7 +121,7 @@ impl Value {
     pub(crate) fn to_lines(&self) -> Vec<Vec<Vec<u8>>> {
         match self {
             Value::Bool(yes) => one_argument(yes_or_no(*yes).to_vec()),
-            Value::Word(word) => one_argument(word.as_bytes().to_vec()),
+            Value::Enum(word) => one_argument(word.as_bytes().to_vec()),
             Value::Flags(words) => vec![words.iter().map(|word| word.as_bytes().to_vec()).collect()],
             Value::Integer(number) => one_argument(number.to_string().into_bytes()),
             Value::Bytes(bytes) => one_argument(format_size(*bytes).into_bytes()),
@@ -135,8 +135,8 @@ impl Value {
             Value::Events(events) => one_argument(events.letters().into_bytes()),
             Value::Percentiles(percentiles) => vec![or_empty(to_arguments(percentiles))],
             Value::OomScores(scores) => vec![to_arguments(scores)],
-            Value::Primary(None) => vec![vec![b"no".to_vec(), b"one".to_vec()]],
-            Value::Primary(Some(primary)) => {
+            Value::ReplicaOf(None) => vec![vec![b"no".to_vec(), b"one".to_vec()]],
+            Value::ReplicaOf(Some(primary)) => {
                 vec![vec![primary.host.clone(), primary.port.to_string().into_bytes()]]
             }
             Value::Args(args) => vec![args.clone()],
@@ -151,7 +151,7 @@ impl Value {
 
 impl PrimaryAddress {
     /// Host and port as `CONFIG GET` prints them: config.c has 256 bytes for them, including the final NUL.
-    fn printed(&self) -> Vec<u8> {
+    fn to_config_get(&self) -> Vec<u8> {
         let mut text = until_nul(&self.host).to_vec();
         text.extend_from_slice(format!(" {}", self.port).as_bytes());
         text.truncate(255);
@@ -171,7 +171,7 @@ impl fmt::Debug for Value {
 }
 
 impl fmt::Display for Value {
-    /// The value in configuration file syntax, on one line. For the output of servers, see [`Value::printed`].
+    /// The value in configuration file syntax, on one line. For the output of servers, see [`Value::to_config_get`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines = self.to_lines();
         let words: Vec<_> = lines.iter().flatten().map(|arg| String::from_utf8_lossy(arg)).collect();

@@ -1,10 +1,10 @@
 //! A baseline: differences between servers and a spec that are known and accepted.
 
 use crate::diagnostic::Spanned;
-use crate::spec::decode::{Decode, Decoder, invalid, record, wrong_type};
+use crate::spec::decode::{Decode, Decoder, record, report_invalid, report_wrong_type};
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::scalars::{Date, FormatVersion};
-use crate::spec::shape::{Describe, Shape};
+use crate::spec::shape::{DescribeSyntax, Shape};
 
 record! {
     /// A whole baseline.
@@ -43,19 +43,19 @@ impl Decode for AcceptReason {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            RawValue::Text(text) if text.trim().is_empty() => invalid(
+            RawValue::Text(text) if text.trim().is_empty() => report_invalid(
                 node.span,
                 "the reason is missing",
                 "write why this difference is acceptable until then",
                 decoder,
             ),
             RawValue::Text(text) => Some(AcceptReason(text.clone())),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for AcceptReason {
+impl DescribeSyntax for AcceptReason {
     fn shape() -> Shape {
         String::shape()
     }

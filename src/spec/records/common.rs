@@ -2,11 +2,11 @@
 
 use crate::diagnostic::{Span, Spanned};
 use crate::servers::catalog::Feature;
-use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
+use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
 use crate::spec::host_paths::DataDir;
 use crate::spec::raw::{RawNode, RawValue, Unset};
 use crate::spec::scalars::{ByteSize, Date, SecretRef};
-use crate::spec::shape::{Describe, Shape};
+use crate::spec::shape::{DescribeSyntax, Shape};
 
 record! {
     /// A machine that servers run on.
@@ -51,14 +51,16 @@ impl Decode for Sysctl {
     const EXPECTED: &'static str = "a table of kernel settings, `{ \"vm.overcommit_memory\" = 1 }`";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         let mut settings = Vec::new();
         flatten("", table, &mut settings, decoder);
         Some(Sysctl(settings))
     }
 }
 
-impl Describe for Sysctl {
+impl DescribeSyntax for Sysctl {
     fn shape() -> Shape {
         Shape::KernelSettings
     }
@@ -81,7 +83,7 @@ fn flatten(
                 continue;
             }
             _ => {
-                wrong_type::<()>(&entry.value, "a number or a string", decoder);
+                report_wrong_type::<()>(&entry.value, "a number or a string", decoder);
                 continue;
             }
         };
@@ -114,28 +116,30 @@ pub struct ConfigEntry {
     pub name: Spanned<String>,
     pub value: RawNode,
     /// Where lower layers set the same name, oldest first.
-    pub overrode: Vec<Span>,
+    pub overridden_spans: Vec<Span>,
 }
 
 impl Decode for ConfigTable {
     const EXPECTED: &'static str = "a table of the server's own settings";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         let entries = table
             .entries
             .iter()
             .map(|(name, entry)| ConfigEntry {
                 name: Spanned::new(name.clone(), entry.key_span),
                 value: entry.value.clone(),
-                overrode: entry.overrode.clone(),
+                overridden_spans: entry.overridden_spans.clone(),
             })
             .collect();
         Some(ConfigTable { entries, unset: table.unset.clone() })
     }
 }
 
-impl Describe for ConfigTable {
+impl DescribeSyntax for ConfigTable {
     fn shape() -> Shape {
         Shape::Config
     }
@@ -200,14 +204,14 @@ impl Decode for LoadedModules {
         match &node.value {
             RawValue::Bool(any) => Some(LoadedModules::Any(*any)),
             RawValue::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for LoadedModules {
+impl DescribeSyntax for LoadedModules {
     fn shape() -> Shape {
-        Shape::Either(vec![bool::shape(), Vec::<Spanned<Module>>::shape()])
+        Shape::AnyOf(vec![bool::shape(), Vec::<Spanned<Module>>::shape()])
     }
 }
 
@@ -388,17 +392,17 @@ impl Decode for Lint {
                 Some(Lint(LintSpec { level, reason: None, until: None }))
             }
             RawValue::Table(_) => LintSpec::decode(node, decoder).map(Lint),
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for Lint {
+impl DescribeSyntax for Lint {
     fn shape() -> Shape {
-        Shape::Either(vec![LintLevel::shape(), LintSpec::shape()])
+        Shape::AnyOf(vec![LintLevel::shape(), LintSpec::shape()])
     }
 
-    fn named() -> Shape {
+    fn map_shape() -> Shape {
         Shape::Lints(Box::new(Self::shape()))
     }
 }

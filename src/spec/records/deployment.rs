@@ -6,11 +6,11 @@ use super::common::{
 use super::service::ServiceSpec;
 use crate::diagnostic::Spanned;
 use crate::servers::catalog::VersionRange;
-use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
+use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
 use crate::spec::host_paths::{DataDir, HostPath};
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::scalars::{ByteSize, OneOrMany, Port, UserPassword};
-use crate::spec::shape::{Describe, Form, Scalar, Shape};
+use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 
 record! {
     /// Servers of one engine and version that belong together.
@@ -101,14 +101,14 @@ pub enum Replicas {
 /// How many replicas a shard can have.
 const MAX_REPLICAS: u16 = 100;
 
-impl Describe for Replicas {
+impl DescribeSyntax for Replicas {
     fn shape() -> Shape {
         const PER_SHARD: &Scalar = &Scalar {
             name: "number of replicas",
             doc: "The number of replicas of each shard.",
-            forms: &[Form::Integer(0, MAX_REPLICAS as i64)],
+            forms: &[ScalarSyntax::Integer(0, MAX_REPLICAS as i64)],
         };
-        Shape::Either(vec![Vec::<Spanned<String>>::shape(), Shape::Scalar(PER_SHARD)])
+        Shape::AnyOf(vec![Vec::<Spanned<String>>::shape(), Shape::Scalar(PER_SHARD)])
     }
 }
 
@@ -123,10 +123,10 @@ impl Decode for Replicas {
                 _ => {
                     let title = format!("{number} replicas of each shard");
                     let help = format!("write 0 to {MAX_REPLICAS}");
-                    crate::spec::decode::invalid(node.span, title, &help, decoder)
+                    crate::spec::decode::report_invalid(node.span, title, &help, decoder)
                 }
             },
-            _ => wrong_type(node, Self::EXPECTED, decoder),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -135,7 +135,7 @@ record! {
     /// Which sentinels watch a deployment. Sentinel's settings for it (`down-after-milliseconds` and so on) go into
     /// the same table.
     "a deployment's sentinel table"
-    pub struct WatchSpec {
+    pub struct MonitorSpec {
         /// The set of sentinels, a name under `sentinels`.
         set: required String,
         /// How many sentinels must agree that the primary is down.
@@ -149,7 +149,7 @@ record! {
 #[derive(Debug, Clone, PartialEq)]
 pub struct SentinelTable {
     /// The name of the sentinel set.
-    pub set: Option<Spanned<String>>,
+    pub sentinel_set: Option<Spanned<String>>,
     /// How many sentinels must agree that the primary is down.
     pub quorum: Option<Spanned<i64>>,
     /// The name of the deployment in Sentinel and its clients.
@@ -158,9 +158,9 @@ pub struct SentinelTable {
     pub settings: ConfigTable,
 }
 
-impl Describe for SentinelTable {
+impl DescribeSyntax for SentinelTable {
     fn shape() -> Shape {
-        Shape::WithSentinelSettings(WatchSpec::RECORD)
+        Shape::WithSentinelSettings(MonitorSpec::RECORD)
     }
 }
 
@@ -168,8 +168,10 @@ impl Decode for SentinelTable {
     const EXPECTED: &'static str = "a table, `{ set = \"main\", quorum = 2 }`";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
-        let record_keys = || WatchSpec::RECORD.fields.iter().map(|field| field.key);
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let record_keys = || MonitorSpec::RECORD.fields.iter().map(|field| field.key);
         let is_key = |name: &str| record_keys().any(|key| key == name);
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
@@ -183,9 +185,9 @@ impl Decode for SentinelTable {
             part.unset.retain(|unset| is_key(&unset.name.value) == record_fields);
             RawNode { value: RawValue::Table(part), span: node.span }
         };
-        let WatchSpec { set, quorum, master_name } = WatchSpec::decode(&split(true), decoder)?;
+        let MonitorSpec { set, quorum, master_name } = MonitorSpec::decode(&split(true), decoder)?;
         Some(SentinelTable {
-            set,
+            sentinel_set: set,
             quorum,
             master_name,
             settings: ConfigTable::decode(&split(false), decoder)?,

@@ -3,10 +3,10 @@
 use crate::diagnostic::Spanned;
 use crate::servers::value::parse_duration;
 use crate::spec::KeyTemplate;
-use crate::spec::decode::{Decode, Decoder, choice, invalid, record, wrong_type};
+use crate::spec::decode::{Decode, Decoder, choice, record, report_invalid, report_wrong_type};
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::scalars::ByteSize;
-use crate::spec::shape::{Describe, Form, Scalar, Shape};
+use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 
 record! {
     /// Keys of one form and purpose.
@@ -88,12 +88,14 @@ impl Decode for Ttl {
     const EXPECTED: &'static str = "a time such as \"30s\" or \"1h\"";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
         match parse_duration(text) {
             Ok(time) if !time.is_zero() && time.subsec_nanos() == 0 => Some(Ttl(time.as_secs())),
             _ => {
                 let title = format!("`{}` is not a time to live", text.escape_debug());
-                invalid(
+                report_invalid(
                     node.span,
                     title,
                     "write a whole number above 0 with `s`, `m`, `h`, `d` or `w`",
@@ -104,12 +106,12 @@ impl Decode for Ttl {
     }
 }
 
-impl Describe for Ttl {
+impl DescribeSyntax for Ttl {
     fn shape() -> Shape {
         Shape::Scalar(&Scalar {
             name: "time to live",
             doc: "A time in whole seconds: `\"30s\"`, `\"10m\"`, `\"1h\"`, `\"2d\"`, `\"1w\"`.",
-            forms: &[Form::Text(Some("^[0-9]+(us|ms|[smhdw])$"))],
+            forms: &[ScalarSyntax::Text(Some("^[0-9]+(us|ms|[smhdw])$"))],
         })
     }
 }

@@ -20,8 +20,8 @@ pub(crate) use common::{
     Purpose, Survives,
 };
 pub use common::{BuildSpec, CredentialsSpec, HostSpec, LintSpec, NodeSpec, ProfileSpec, TlsSpec};
+pub use deployment::{MonitorSpec, PinSpec, RedisSpec, UserSpec};
 pub(crate) use deployment::{PinRole, Replicas, TopologyKind};
-pub use deployment::{PinSpec, RedisSpec, UserSpec, WatchSpec};
 pub(crate) use facts::FactsSpec;
 pub(crate) use integrations::McpSpec;
 pub(crate) use keyspace::{DataType, KeyspaceSpec, Strategy};

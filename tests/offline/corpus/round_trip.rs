@@ -20,7 +20,7 @@ fn redis_and_sentinel_files_round_trip(corpus: &Corpus) {
         assert_eq!(joined, bytes, "{name}");
         for (_, directive) in doc.directives() {
             let values: Vec<&[u8]> = directive.args.iter().map(|arg| arg.value.as_slice()).collect();
-            let written = write_directive(&directive.name.lossy(), &values).unwrap();
+            let written = write_directive(&directive.name.to_string_lossy(), &values).unwrap();
             let read = split_args(written.as_bytes(), 0).unwrap();
             let read: Vec<&[u8]> = read.iter().skip(1).map(|arg| arg.value.as_slice()).collect();
             assert_eq!(read, values, "{name}: {written}");
@@ -58,7 +58,7 @@ fn acl_files_round_trip_and_redis_7_0_15_agrees(corpus: &Corpus) {
                 continue;
             }
             let rules = user.rules.without_spans();
-            let written = write_acl_line(&user.name.lossy(), &rules).unwrap();
+            let written = write_acl_line(&user.name.to_string_lossy(), &rules).unwrap();
             let again = AclFile::parse(written);
             assert_eq!(again.users().next().unwrap().1.rules.without_spans(), rules, "{name}");
         }
@@ -80,7 +80,7 @@ fn memcached_files_round_trip(corpus: &Corpus) {
 }
 
 /// The short and long names of the memcached 1.6.18 options that take a value.
-const WITH_VALUE: &[(char, &str)] = &[
+const OPTIONS_WITH_VALUE: &[(char, &str)] = &[
     ('a', "unix-mask"),
     ('p', "port"),
     ('s', "unix-socket"),
@@ -104,13 +104,13 @@ const WITH_VALUE: &[(char, &str)] = &[
 ];
 
 fn memcached_command_lines_are_read(corpus: &Corpus) {
-    let specs: Vec<OptionSpec<'_>> = WITH_VALUE
+    let specs: Vec<OptionSpec<'_>> = OPTIONS_WITH_VALUE
         .iter()
-        .map(|&(short, name)| OptionSpec { name, short: Some(short), takes: TakesValue::Value })
+        .map(|&(short, name)| OptionSpec { name, short: Some(short), takes_value: TakesValue::Required })
         .chain("AMkrvdLCSFXWZ".chars().map(|short| OptionSpec {
             name: if short == 'v' { "verbose" } else { "" },
             short: Some(short),
-            takes: if short == 'v' { TakesValue::OptionalLong } else { TakesValue::Nothing },
+            takes_value: if short == 'v' { TakesValue::OptionalLong } else { TakesValue::No },
         }))
         .collect();
     let lines: Vec<Value> =

@@ -17,10 +17,10 @@ fn target() -> Target {
 }
 
 /// Repeats the edits that were made to the file when the server's verdict was recorded. Line numbers do not change.
-fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
+fn apply_recording_edits(mut bytes: Vec<u8>) -> ConfDoc {
     let doc = ConfDoc::parse(bytes.clone());
     for (index, line) in doc.directives() {
-        let name = line.key();
+        let name = line.lowercase_name();
         let is_removed = matches!(name.as_ref(), "replicaof" | "slaveof" | "loadmodule")
             || name.starts_with("cluster-announce");
         if is_removed {
@@ -29,7 +29,7 @@ fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
     }
     let monitors: Vec<_> = doc
         .directives()
-        .filter(|(_, line)| line.is("sentinel") && line.args.len() == 5)
+        .filter(|(_, line)| line.has_name("sentinel") && line.args.len() == 5)
         .filter(|(_, line)| line.args[0].value.eq_ignore_ascii_case(b"monitor"))
         .map(|(_, line)| line.args[2].span.range())
         .collect();
@@ -50,7 +50,7 @@ fn first_error(verdict: &ConfVerdict) -> Option<(usize, String)> {
 fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
     let (mut agreed, mut disagreed) = (0, Vec::new());
     for entry in corpus.files(&["redis", "sentinel"]) {
-        let doc = as_recorded(entry.bytes());
+        let doc = apply_recording_edits(entry.bytes());
         let recorded = entry.verdict.unwrap();
         let mode = if entry.kind == "sentinel" { ServerMode::Sentinel } else { ServerMode::Server };
         let ours = first_error(&validate_conf(&doc, &target(), mode));
@@ -63,7 +63,7 @@ fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
     }
     eprintln!("{} files: {agreed} agreed, {} disagreed", agreed + disagreed.len(), disagreed.len());
     assert!(disagreed.is_empty(), "\n{}", disagreed.join("\n"));
-    assert!(agreed >= corpus.minimum(15, 151), "only {agreed} files have a verdict");
+    assert!(agreed >= corpus.min_file_count(15, 151), "only {agreed} files have a verdict");
 }
 
 crate::corpus_tests!(our_verdicts_match_those_of_redis_7_0_15,);

@@ -8,7 +8,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag};
 use serde_json::json;
 
 use super::{Checkout, SECRET, SPEC, spec_with_template};
-use crate::support::tools::succeed;
+use crate::support::tools::run_successfully;
 
 const KEYSPACE: &str = "users.app = { passwords = { env = 'APP' }, keyspaces = ['carts'] }\n\
                         [keyspaces.carts]\ndeployment = 'cache'\nkey = 'cart:{id:int}'\nttl = '1h'\n";
@@ -20,7 +20,7 @@ fn assert_no_ci_command(log: &str) {
 }
 
 fn run_python(script: &str, args: &[&str]) -> String {
-    succeed(Command::new("python3").args(["-X", "utf8", "-c", script]).args(args))
+    run_successfully(Command::new("python3").args(["-X", "utf8", "-c", script]).args(args))
 }
 
 #[test]

@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::cli::{BINARY, combined};
+use crate::support::cli::{BINARY, stdout_and_stderr};
 
 const SECRET: &str = "c4n4ry-b1rd";
 
@@ -62,7 +62,7 @@ impl Checkout {
     }
 
     /// Creates the parent directory, and removes an existing file or symlink.
-    fn clear(&self, path: &str) -> PathBuf {
+    fn prepare_path(&self, path: &str) -> PathBuf {
         let path = self.path(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         let _ = fs::remove_file(&path);
@@ -70,11 +70,11 @@ impl Checkout {
     }
 
     fn write(&self, path: &str, text: &str) {
-        fs::write(self.clear(path), text).unwrap();
+        fs::write(self.prepare_path(path), text).unwrap();
     }
 
     fn symlink(&self, path: &str, target: &str) {
-        std::os::unix::fs::symlink(target, self.clear(path)).unwrap();
+        std::os::unix::fs::symlink(target, self.prepare_path(path)).unwrap();
     }
 
     fn read(&self, path: &str) -> String {
@@ -104,7 +104,7 @@ impl Checkout {
     #[track_caller]
     fn run_in(&self, dir: &str, args: &str, exit_code: i32) -> String {
         let output = self.command(dir, args).output().unwrap();
-        let text = combined(&output);
+        let text = stdout_and_stderr(&output);
         assert!(!text.contains(SECRET), "`{args}` printed the secret:\n{text}");
         assert_eq!(output.status.code(), Some(exit_code), "`{args}`:\n{text}");
         text

@@ -9,7 +9,7 @@ use crate::support::random::Random;
 /// Much more time than any of these texts needs, but much less than anything exponential.
 const TIME_LIMIT: Duration = Duration::from_mins(5);
 
-fn compile_in_time(text: String) -> cachewright::pipeline::Compiled {
+fn compile_within_time_limit(text: String) -> cachewright::pipeline::Compiled {
     let (length, start) = (text.len(), Instant::now());
     let compiled = compile_text(text);
     assert!(start.elapsed() < TIME_LIMIT, "{length} bytes took {:?}", start.elapsed());
@@ -20,13 +20,13 @@ fn compile_in_time(text: String) -> cachewright::pipeline::Compiled {
 fn truncated_input_gives_few_diagnostics() {
     let mut random = Random::new(11);
     for spec in all() {
-        for (path, text) in &spec.texts {
+        for (path, text) in &spec.files {
             for _ in 0..120 {
                 let mut end = random.below(text.len() + 1);
                 while !text.is_char_boundary(end) {
                     end -= 1;
                 }
-                let compiled = spec.with(path, text[..end].to_owned()).compile();
+                let compiled = spec.with_file(path, text[..end].to_owned()).compile();
                 assert!(compiled.diagnostics.len() < 20, "{path} to byte {end}: {:#?}", compiled.diagnostics);
             }
         }
@@ -71,35 +71,38 @@ fn random_text_is_rejected_without_panic() {
     for _ in 0..600 {
         let length = random.below(120);
         let text: String = (0..length).map(|_| *random.pick(&pieces)).collect();
-        compile_in_time(text);
+        compile_within_time_limit(text);
     }
     for _ in 0..200 {
         let bytes: Vec<u8> = (0..random.below(400)).map(|_| random.next().to_le_bytes()[0]).collect();
-        compile_in_time(String::from_utf8_lossy(&bytes).into_owned());
+        compile_within_time_limit(String::from_utf8_lossy(&bytes).into_owned());
     }
 }
 
 #[test]
 fn deep_and_long_texts_are_safe() {
     for deep in ["[", "{ a = ", "[{ a = "] {
-        compile_in_time(format!("x = {}", deep.repeat(20_000)));
+        compile_within_time_limit(format!("x = {}", deep.repeat(20_000)));
     }
-    compile_in_time(format!("[{}]\nx = 1\n", vec!["a"; 20_000].join(".")));
-    compile_in_time(format!("{} = 1\n", "k".repeat(1_000_000)));
-    compile_in_time(format!("name = \"{}\"\n", "n".repeat(1_000_000)));
-    compile_in_time(format!("format = {}\n", "9".repeat(100_000)));
-    compile_in_time(format!("format = 1e{}\n", "9".repeat(100_000)));
-    compile_in_time("a = 1\n".repeat(20_000));
-    compile_in_time("[a\n".repeat(20_000));
-    compile_in_time("x = \"\"\"\n".to_owned() + &"y = 1\n".repeat(20_000));
-    compile_in_time("!\n".repeat(20_000));
-    compile_in_time("\"".repeat(1_000_000));
+    compile_within_time_limit(format!("[{}]\nx = 1\n", vec!["a"; 20_000].join(".")));
+    compile_within_time_limit(format!("{} = 1\n", "k".repeat(1_000_000)));
+    compile_within_time_limit(format!("name = \"{}\"\n", "n".repeat(1_000_000)));
+    compile_within_time_limit(format!("format = {}\n", "9".repeat(100_000)));
+    compile_within_time_limit(format!("format = 1e{}\n", "9".repeat(100_000)));
+    compile_within_time_limit("a = 1\n".repeat(20_000));
+    compile_within_time_limit("[a\n".repeat(20_000));
+    compile_within_time_limit("x = \"\"\"\n".to_owned() + &"y = 1\n".repeat(20_000));
+    compile_within_time_limit("!\n".repeat(20_000));
+    compile_within_time_limit("\"".repeat(1_000_000));
     let mut deployments = String::new();
     for n in 0..300 {
         let version = "version = \"7.2\"\ntopology = \"standalone\"\n";
         writeln!(deployments, "[redis.d{n}]\n{version}hosts = [\"h{n}\"]").unwrap();
     }
-    assert_eq!(compile_in_time(format!("format = 1\nname = \"x\"\n{deployments}")).diagnostics.len(), 300);
+    assert_eq!(
+        compile_within_time_limit(format!("format = 1\nname = \"x\"\n{deployments}")).diagnostics.len(),
+        300
+    );
 }
 
 #[test]
@@ -110,7 +113,7 @@ fn huge_numbers_are_reported() {
                         version = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\n\
                         replicas = 0\nsurvives = \"nothing\"\n";
             let text = text.replace(&format!("{key} = "), "unset = []\n#") + &format!("{key} = {number}\n");
-            let compiled = compile_in_time(text);
+            let compiled = compile_within_time_limit(text);
             let plausible = key == "write-rate" && number.starts_with("92");
             assert_eq!(
                 compiled.diagnostics.is_empty(),

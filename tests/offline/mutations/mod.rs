@@ -32,16 +32,16 @@ fn a_mutated_token_is_reported_at_its_span() {
     let rounds = number("CACHEWRIGHT_ROUNDS").unwrap_or(ROUNDS);
     for spec in specs::all() {
         if !spec.compile().diagnostics.is_empty() {
-            violations.entry(("as it is", "it has findings")).or_default().push(spec.main.to_owned());
+            violations.entry(("as it is", "it has findings")).or_default().push(spec.main_path.to_owned());
             continue;
         }
-        for path in spec.texts.keys() {
+        for path in spec.files.keys() {
             for round in 0..rounds {
                 let mut random = Random::new(round * 7919 + 1);
                 let mutations = mutations(&spec, path, &mut random).into_iter().enumerate();
                 for (_, mutation) in mutations.filter(|(number, _)| is_sampled(*number, SAMPLE_ONE_IN, 0)) {
                     *tried.entry(mutation.kind).or_default() += 1;
-                    let compiled = spec.with(path, mutation.text.clone()).compile();
+                    let compiled = spec.with_file(path, mutation.text.clone()).compile();
                     if let Some(violation) = violation(&mutation, &compiled) {
                         let details = describe(&spec, &mutation, &compiled);
                         violations.entry((mutation.kind, violation)).or_default().push(details);
@@ -97,7 +97,7 @@ fn covers(finding: &Diagnostic, mutation: &Mutation, compiled: &Compiled) -> boo
 fn describe(spec: &Spec, mutation: &Mutation, compiled: &Compiled) -> String {
     let mut details = format!(
         "  {} {} {} (lines {:?})",
-        spec.main, mutation.path, mutation.description, mutation.expected_lines
+        spec.main_path, mutation.path, mutation.description, mutation.expected_lines
     );
     for finding in compiled.diagnostics.iter().take(6) {
         let location = finding.span().map(|span| compiled.sources.locate(span).to_string());

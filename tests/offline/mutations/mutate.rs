@@ -28,21 +28,21 @@ enum KeyKind {
     /// A built-in key or the name of a setting.
     BuiltIn,
     /// A name that others refer to: of a host, a profile, a sentinel set.
-    Declared,
+    ReferencedName,
     /// The name of a deployment.
     Deployment,
     /// The name of a node, which must be one of the deployment's nodes.
     Node,
     /// Any name, with no restrictions.
-    Free,
+    ArbitraryName,
 }
 
 fn key_kind(path: &[&str]) -> KeyKind {
     match path {
-        ["hosts" | "profiles" | "sentinels", _] => KeyKind::Declared,
+        ["hosts" | "profiles" | "sentinels", _] => KeyKind::ReferencedName,
         ["redis" | "valkey" | "memcached", _] => KeyKind::Deployment,
         [_, _, "nodes", _] => KeyKind::Node,
-        [_, _, "users", _] | ["artifacts", _] => KeyKind::Free,
+        [_, _, "users", _] | ["artifacts", _] => KeyKind::ArbitraryName,
         _ => KeyKind::BuiltIn,
     }
 }
@@ -62,26 +62,27 @@ fn is_reference(path: &[&str]) -> bool {
 
 /// Every mutation of one file of a spec. Letters and stray characters differ in each round.
 pub(crate) fn mutations(spec: &Spec, path: &str, random: &mut Random) -> Vec<Mutation> {
-    let text = &spec.texts[path];
+    let text = &spec.files[path];
     let json = is_json(path);
-    let mut mutator = Mutator { spec, path, text, random, list: Vec::new(), names: names(spec) };
-    mutator.punctuation(json);
+    let mut mutator =
+        Mutator { spec, path, text, random, mutations: Vec::new(), existing_names: names(spec) };
+    mutator.mutate_punctuation(json);
     if !json {
         let (entries, parts) = (entries(text), headers(text));
         for entry in &entries {
-            mutator.entry(entry);
+            mutator.mutate_entry(entry);
         }
         for part in &parts {
-            mutator.part(part, &parts);
+            mutator.mutate_header_part(part, &parts);
         }
     }
-    mutator.list
+    mutator.mutations
 }
 
 /// Every name in the spec.
 fn names(spec: &Spec) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for text in spec.texts.values() {
+    for text in spec.files.values() {
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
         names.extend(words.map(str::to_owned));
     }
@@ -103,7 +104,7 @@ fn is_known_key(word: &str) -> bool {
         language::NodeSpec::RECORD,
         language::UserSpec::RECORD,
         language::PinSpec::RECORD,
-        language::WatchSpec::RECORD,
+        language::MonitorSpec::RECORD,
         language::SecretTable::RECORD,
         language::LintSpec::RECORD,
     ];
@@ -120,8 +121,8 @@ struct Mutator<'a> {
     path: &'a str,
     text: &'a str,
     random: &'a mut Random,
-    list: Vec<Mutation>,
-    names: BTreeSet<String>,
+    mutations: Vec<Mutation>,
+    existing_names: BTreeSet<String>,
 }
 
 impl Mutator<'_> {
@@ -132,14 +133,14 @@ impl Mutator<'_> {
         let lines = line(range.start)..=line(range.start + replacement.len());
         let description = format!("`{}` -> `{replacement}`", &self.text[range.clone()]);
         let expected_lines = BTreeMap::from([(self.path.to_owned(), lines.collect())]);
-        self.list.push(Mutation { kind, path: self.path.to_owned(), text, description, expected_lines });
+        self.mutations.push(Mutation { kind, path: self.path.to_owned(), text, description, expected_lines });
     }
 
     /// Adds the headers of `table` in every file to the latest mutation's `expected_lines`. For the root table, which
     /// has no header, adds the first lines of the main file.
     fn allow_table_headers(&mut self, table: &[&str]) {
-        let Some(last) = self.list.last_mut() else { return };
-        for (path, text) in &self.spec.texts {
+        let Some(last) = self.mutations.last_mut() else { return };
+        for (path, text) in &self.spec.files {
             let text = if *path == last.path { &last.text } else { text };
             let lines = last.expected_lines.entry(path.clone()).or_default();
             for (number, line) in text.lines().enumerate() {
@@ -148,7 +149,7 @@ impl Mutator<'_> {
                     lines.insert(number + 1);
                 }
             }
-            if table.is_empty() && path == self.spec.main {
+            if table.is_empty() && path == self.spec.main_path {
                 lines.extend(1..=4);
             }
         }
@@ -156,8 +157,8 @@ impl Mutator<'_> {
 
     /// Adds every line that mentions `word` to the latest mutation's `expected_lines`.
     fn allow_mentions(&mut self, word: &str) {
-        let Some(last) = self.list.last_mut() else { return };
-        for (path, text) in &self.spec.texts {
+        let Some(last) = self.mutations.last_mut() else { return };
+        for (path, text) in &self.spec.files {
             let text = if *path == last.path { &last.text } else { text };
             let lines = last.expected_lines.entry(path.clone()).or_default();
             for (number, line) in text.lines().enumerate() {
@@ -184,19 +185,23 @@ impl Mutator<'_> {
             }
             let other: String = letters.into_iter().collect();
             let is_valid_name = other.starts_with(|c: char| c.is_ascii_alphanumeric());
-            if is_valid_name && other != word && !is_known_key(&other) && !self.names.contains(&other) {
+            if is_valid_name
+                && other != word
+                && !is_known_key(&other)
+                && !self.existing_names.contains(&other)
+            {
                 return Some(other);
             }
         }
         None
     }
 
-    fn entry(&mut self, entry: &TomlEntry) {
+    fn mutate_entry(&mut self, entry: &TomlEntry) {
         let path = entry.path();
         if let Some(key) = &entry.key {
-            self.key(&path, key.clone());
+            self.mutate_key(&path, key.clone());
             if !entry.inline {
-                self.whole_line(&path, key.start, entry.value.end);
+                self.duplicate_or_remove_line(&path, key.start, entry.value.end);
             }
         }
         if is_reference(&path) {
@@ -220,17 +225,19 @@ impl Mutator<'_> {
     }
 
     fn is_overridden(&self, path: &[&str]) -> bool {
-        let main_text = &self.spec.texts[self.spec.main];
-        self.path != self.spec.main
-            && entries(main_text).iter().any(|entry| entry.path() == path && entry.value_type != ValueType::Table)
+        let main_text = &self.spec.files[self.spec.main_path];
+        self.path != self.spec.main_path
+            && entries(main_text)
+                .iter()
+                .any(|entry| entry.path() == path && entry.value_type != ValueType::Table)
     }
 
-    fn key(&mut self, path: &[&str], span: Range<usize>) {
+    fn mutate_key(&mut self, path: &[&str], span: Range<usize>) {
         let word = self.text[span.clone()].to_owned();
         let Some(other) = self.misspelt(&word) else { return };
         match key_kind(path) {
             KeyKind::BuiltIn => self.push("misspelt key", span, &other),
-            KeyKind::Declared if self.declared_once(path) => {
+            KeyKind::ReferencedName if self.declared_once(path) => {
                 self.push("misspelt declaration", span, &other);
                 self.allow_mentions(&word);
             }
@@ -243,8 +250,8 @@ impl Mutator<'_> {
     fn declared_once(&self, path: &[&str]) -> bool {
         let header = |text: &String| {
             let declares = |part: &&HeaderPart| {
-                part.path() == path && part.last
-                    || part.path().len() > path.len() && part.path().starts_with(path) && part.last
+                part.path() == path && part.is_last
+                    || part.path().len() > path.len() && part.path().starts_with(path) && part.is_last
             };
             if text.starts_with('{') { 0 } else { headers(text).iter().filter(declares).count() }
         };
@@ -252,30 +259,31 @@ impl Mutator<'_> {
             let declares = |entry: &&TomlEntry| entry.key.is_some() && entry.path() == path;
             if text.starts_with('{') { 0 } else { entries(text).iter().filter(declares).count() }
         };
-        self.spec.texts.values().map(|text| header(text) + key(text)).sum::<usize>() == 1
+        self.spec.files.values().map(|text| header(text) + key(text)).sum::<usize>() == 1
     }
 
-    fn part(&mut self, part: &HeaderPart, all: &[HeaderPart]) {
-        let word = self.text[part.at.clone()].to_owned();
+    fn mutate_header_part(&mut self, part: &HeaderPart, all: &[HeaderPart]) {
+        let word = self.text[part.span.clone()].to_owned();
         let path = part.path();
         match key_kind(&path) {
             KeyKind::Deployment => {
                 // A misspelled deployment name is only an error if another header or layer still has the original name.
                 // The keys under this header then form a new, incomplete deployment.
                 let has_several_headers = all.iter().filter(|other| other.path == part.path).count() > 1;
-                let has_layers = self.spec.texts.len() > 1;
+                let has_layers = self.spec.files.len() > 1;
                 if (has_several_headers || has_layers)
                     && let Some(other) = self.misspelt(&word)
                 {
-                    self.push("deployment", part.at.clone(), &other);
+                    self.push("deployment", part.span.clone(), &other);
                     self.allow_mentions(&word);
                 }
             }
-            _ => self.key(&path, part.at.clone()),
+            _ => self.mutate_key(&path, part.span.clone()),
         }
-        if part.last {
-            let end = self.text[part.at.end..].find('\n').map_or(self.text.len(), |at| part.at.end + at + 1);
-            let start = self.text[..part.at.start].rfind('\n').map_or(0, |at| at + 1);
+        if part.is_last {
+            let end =
+                self.text[part.span.end..].find('\n').map_or(self.text.len(), |at| part.span.end + at + 1);
+            let start = self.text[..part.span.start].rfind('\n').map_or(0, |at| at + 1);
             let line = self.text[start..end].to_owned();
             let text_end = self.text.len();
             self.push("header twice", text_end..text_end, &format!("\n{line}"));
@@ -283,7 +291,7 @@ impl Mutator<'_> {
     }
 
     /// Repeats a key with its value, or removes a required one.
-    fn whole_line(&mut self, path: &[&str], start: usize, end: usize) {
+    fn duplicate_or_remove_line(&mut self, path: &[&str], start: usize, end: usize) {
         let line = format!("{}\n", &self.text[start..end]);
         self.push("key twice", start..start, &line);
         let (key, table) = path.split_last().unwrap();
@@ -297,7 +305,7 @@ impl Mutator<'_> {
             ["artifacts", _] => matches!(*key, "template" | "per" | "path"),
             _ => false,
         };
-        let elsewhere = self.spec.texts.iter().filter(|(path, _)| *path != self.path);
+        let elsewhere = self.spec.files.iter().filter(|(path, _)| *path != self.path);
         let is_set_elsewhere = elsewhere
             .filter(|(path, _)| !is_json(path))
             .any(|(_, text)| entries(text).iter().any(|entry| entry.key.is_some() && entry.path() == path));
@@ -307,7 +315,7 @@ impl Mutator<'_> {
         }
     }
 
-    fn punctuation(&mut self, json: bool) {
+    fn mutate_punctuation(&mut self, json: bool) {
         let token_offsets = token_offsets(self.text);
         for &offset in &token_offsets.punctuation {
             let c = &self.text[offset..=offset];

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cachewright::pipeline::{Compiled, compile};
-use cachewright::spec::{Date, ReadText};
+use cachewright::spec::{Date, FileReader};
 
 pub(crate) const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
 
 /// A spec and its layers.
 #[derive(Clone)]
 pub(crate) struct Spec {
-    pub(crate) main: &'static str,
-    pub(crate) texts: BTreeMap<String, String>,
+    pub(crate) main_path: &'static str,
+    pub(crate) files: BTreeMap<String, String>,
 }
 
 /// The main file of each spec, and its layers.
@@ -43,14 +43,14 @@ pub(crate) fn all() -> Vec<Spec> {
     };
     let spec = |(main, layers): &(&'static str, &[&str])| {
         let texts = layers.iter().copied().chain([*main]).map(read).collect();
-        Spec { main, texts }
+        Spec { main_path: main, files: texts }
     };
     SPECS.iter().map(spec).collect()
 }
 
-impl ReadText for Spec {
+impl FileReader for Spec {
     fn read(&self, path: &Path) -> Result<String, String> {
-        let text = path.to_str().and_then(|path| self.texts.get(path));
+        let text = path.to_str().and_then(|path| self.files.get(path));
         // Templates are not mutated, only specs.
         let template = path.starts_with(TEMPLATES).then(|| root().join(path));
         let template = || template.and_then(|path| std::fs::read_to_string(path).ok());
@@ -68,12 +68,12 @@ impl ReadText for Spec {
 
 impl Spec {
     pub(crate) fn compile(&self) -> Compiled {
-        compile(Path::new(self.main), self, TODAY)
+        compile(Path::new(self.main_path), self, TODAY)
     }
 
-    pub(crate) fn with(&self, path: &str, text: String) -> Spec {
+    pub(crate) fn with_file(&self, path: &str, text: String) -> Spec {
         let mut spec = self.clone();
-        spec.texts.insert(path.to_owned(), text);
+        spec.files.insert(path.to_owned(), text);
         spec
     }
 }
@@ -81,5 +81,5 @@ impl Spec {
 /// Compiles a spec without layers.
 pub(crate) fn compile_text(text: String) -> Compiled {
     let texts = BTreeMap::from([("a.toml".to_owned(), text)]);
-    Spec { main: "a.toml", texts }.compile()
+    Spec { main_path: "a.toml", files: texts }.compile()
 }

@@ -37,9 +37,9 @@ impl TomlEntry {
 #[derive(Debug, Clone)]
 pub(crate) struct HeaderPart {
     pub(crate) path: Vec<String>,
-    pub(crate) at: Range<usize>,
+    pub(crate) span: Range<usize>,
     /// Whether it is the last part of its header.
-    pub(crate) last: bool,
+    pub(crate) is_last: bool,
 }
 
 impl HeaderPart {
@@ -66,13 +66,13 @@ fn walk(table: &DeTable<'_>, path: &mut Vec<String>, inline: bool, text: &str, o
                 walk(table, path, false, text, out);
             }
         } else {
-            node(Some(key.span()), value, path, inline, text, out);
+            collect_value(Some(key.span()), value, path, inline, text, out);
         }
         path.pop();
     }
 }
 
-fn node(
+fn collect_value(
     key: Option<Range<usize>>,
     value: &Spanned<DeValue<'_>>,
     path: &mut Vec<String>,
@@ -93,7 +93,7 @@ fn node(
         DeValue::Array(items) => {
             path.push("[]".to_owned());
             for item in items {
-                node(None, item, path, true, text, out);
+                collect_value(None, item, path, true, text, out);
             }
             path.pop();
         }
@@ -115,8 +115,8 @@ pub(crate) fn headers(text: &str) -> Vec<HeaderPart> {
                 path.push(part.to_owned());
                 parts.push(HeaderPart {
                     path: path.clone(),
-                    at: at..at + part.len(),
-                    last: nth + 1 == count,
+                    span: at..at + part.len(),
+                    is_last: nth + 1 == count,
                 });
                 at += part.len() + 1;
             }

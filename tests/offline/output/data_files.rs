@@ -12,11 +12,11 @@ fn changes_to_data_files_give_a_warning() {
     ];
     for (old, new, expected) in changes {
         let workspace = Workspace::new();
-        workspace.render_ok(&workspace.spec("one.toml", &spec(2, 10)));
-        let run = workspace.render_ok(&workspace.spec("one.toml", &spec(2, 20)));
+        workspace.render_ok(&workspace.write_file("one.toml", &spec(2, 10)));
+        let run = workspace.render_ok(&workspace.write_file("one.toml", &spec(2, 20)));
         assert!(!run.err.contains("warning"), "{}", run.err);
-        let changed = workspace.spec("one.toml", &spec(2, 10).replace(old, new));
-        for run in [workspace.check(&changed), workspace.render_ok(&changed)] {
+        let changed = workspace.write_file("one.toml", &spec(2, 10).replace(old, new));
+        for run in [workspace.render_check(&changed), workspace.render_ok(&changed)] {
             assert!(run.err.contains(expected) && run.err.contains("s/a-6379/redis.conf"), "{}", run.err);
         }
         let run = workspace.render_ok(&changed);

@@ -10,25 +10,25 @@ use crate::support::cli::{cachewright, capture};
 
 fn start(workspace: &Workspace, spec: &Path) -> Child {
     let mut command = cachewright();
-    command.arg("render").arg(spec).arg("-o").arg(workspace.out());
+    command.arg("render").arg(spec).arg("-o").arg(workspace.out_dir());
     command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
 /// When a run is killed.
 enum KillPoint {
     /// This long after the process was spawned.
-    After(Duration),
+    AfterStart(Duration),
     /// Some time after it has started to move files into place.
-    Moving(Duration),
+    AfterMovesBegin(Duration),
 }
 
 /// Starts a run and kills it. Returns whether it was still working.
 fn kill(workspace: &Workspace, spec: &Path, kill_point: &KillPoint) -> bool {
     let mut child = start(workspace, spec);
     match kill_point {
-        KillPoint::After(delay) => std::thread::sleep(*delay),
-        KillPoint::Moving(delay) => {
-            let pending = workspace.out().join(WORK_DIR).join("pending-0.json");
+        KillPoint::AfterStart(delay) => std::thread::sleep(*delay),
+        KillPoint::AfterMovesBegin(delay) => {
+            let pending = workspace.out_dir().join(WORK_DIR).join("pending-0.json");
             while !pending.exists() && child.try_wait().unwrap().is_none() {
                 std::hint::spin_loop();
             }
@@ -59,11 +59,11 @@ fn a_killed_run_leaves_every_file_old_or_new() {
     let workspace = Workspace::new();
     let mut rng = fastrand::Rng::with_seed(7);
     // The same nodes with other settings, more and fewer nodes, and a different deployment.
-    let texts = [spec(80, 10), spec(80, 20), spec(50, 30), super::deployment("other", 30, 10)];
+    let texts = [spec(80, 10), spec(80, 20), spec(50, 30), super::spec_with_deployment("other", 30, 10)];
     let specs: Vec<PathBuf> = texts
         .iter()
         .enumerate()
-        .map(|(number, text)| workspace.spec(&format!("{number}.toml"), text))
+        .map(|(number, text)| workspace.write_file(&format!("{number}.toml"), text))
         .collect();
     let fresh_renders: Vec<Tree> = specs.iter().map(|spec| workspace.fresh_render(spec)).collect();
     let started = Instant::now();
@@ -82,26 +82,26 @@ fn a_killed_run_leaves_every_file_old_or_new() {
         for _ in 0..=rng.u64(..2) {
             let next = rng.usize(..4);
             let kill_point = if round % 2 == 0 {
-                KillPoint::After(Duration::from_micros(rng.u64(..run_micros)))
+                KillPoint::AfterStart(Duration::from_micros(rng.u64(..run_micros)))
             } else {
-                KillPoint::Moving(Duration::from_micros(rng.u64(..2000)))
+                KillPoint::AfterMovesBegin(Duration::from_micros(rng.u64(..2000)))
             };
             killed += usize::from(kill(&workspace, &specs[next], &kill_point));
             touched.push(next);
-            let tree = workspace.tree();
+            let tree = workspace.output_tree();
             assert_old_or_new(&tree, &touched.iter().map(|spec| &fresh_renders[*spec]).collect::<Vec<_>>());
-            left_work_dir += usize::from(workspace.out().join(WORK_DIR).exists());
+            left_work_dir += usize::from(workspace.out_dir().join(WORK_DIR).exists());
             let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK_DIR)).collect();
             let is_consistent = fresh_renders.contains(&visible);
             mixed += usize::from(!is_consistent);
             // `render --check` exits with 1 exactly if the directory differs from the spec's complete output.
-            let code = workspace.check(&specs[next]).code;
+            let code = workspace.render_check(&specs[next]).code;
             assert_eq!(code, Some(i32::from(visible != fresh_renders[next])));
         }
         // The next run always succeeds, with the same spec or another one.
         current = rng.usize(..4);
         workspace.render_ok(&specs[current]);
-        assert_eq!(workspace.tree(), fresh_renders[current]);
+        assert_eq!(workspace.output_tree(), fresh_renders[current]);
     }
     eprintln!("{killed} runs killed, {left_work_dir} left their work, {mixed} a mixture of old and new");
 }
@@ -109,7 +109,8 @@ fn a_killed_run_leaves_every_file_old_or_new() {
 #[test]
 fn concurrent_runs_leave_one_complete_output() {
     let workspace = Workspace::new();
-    let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(30, 20))];
+    let specs =
+        [workspace.write_file("one.toml", &spec(40, 10)), workspace.write_file("two.toml", &spec(30, 20))];
     let fresh_renders = [workspace.fresh_render(&specs[0]), workspace.fresh_render(&specs[1])];
     let (mut done, mut refused) = (0, 0);
     let mut rounds = 0;
@@ -130,7 +131,7 @@ fn concurrent_runs_leave_one_complete_output() {
                 code => panic!("{code:?}: {printed}"),
             }
         }
-        let tree = workspace.tree();
+        let tree = workspace.output_tree();
         assert!(fresh_renders.contains(&tree), "neither of the two: {:?}", tree.keys().collect::<Vec<_>>());
     }
     eprintln!("{done} runs, {refused} refused");
@@ -140,12 +141,13 @@ fn concurrent_runs_leave_one_complete_output() {
 #[test]
 fn checking_during_a_run_never_fails() {
     let workspace = Workspace::new();
-    let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(40, 20))];
+    let specs =
+        [workspace.write_file("one.toml", &spec(40, 10)), workspace.write_file("two.toml", &spec(40, 20))];
     workspace.render_ok(&specs[0]);
     for round in 0..10 {
         let mut child = start(&workspace, &specs[(round + 1) % 2]);
         let run =
-            capture(cachewright().args(["render", "--check", "-o"]).arg(workspace.out()).arg(&specs[0]));
+            capture(cachewright().args(["render", "--check", "-o"]).arg(workspace.out_dir()).arg(&specs[0]));
         assert!(matches!(run.code, Some(0 | 1)), "{run:?}");
         assert!(child.wait().unwrap().success());
     }
@@ -154,10 +156,12 @@ fn checking_during_a_run_never_fails() {
 #[test]
 fn dirs_that_a_killed_run_emptied_are_removed() {
     let workspace = Workspace::new();
-    workspace.render_ok(&workspace.spec("old.toml", &super::deployment("other", 1, 10)));
-    for file in workspace.tree().keys().filter(|path| path.starts_with("other/") && !path.ends_with('/')) {
-        std::fs::remove_file(workspace.out().join(file)).unwrap();
+    workspace.render_ok(&workspace.write_file("old.toml", &super::spec_with_deployment("other", 1, 10)));
+    for file in
+        workspace.output_tree().keys().filter(|path| path.starts_with("other/") && !path.ends_with('/'))
+    {
+        std::fs::remove_file(workspace.out_dir().join(file)).unwrap();
     }
-    workspace.render_ok(&workspace.spec("new.toml", &spec(1, 10)));
-    assert!(!workspace.out().join("other").exists());
+    workspace.render_ok(&workspace.write_file("new.toml", &spec(1, 10)));
+    assert!(!workspace.out_dir().join("other").exists());
 }

@@ -32,19 +32,19 @@ impl Workspace {
         self.dir.path().join(name)
     }
 
-    fn out(&self) -> PathBuf {
+    fn out_dir(&self) -> PathBuf {
         self.path("out")
     }
 
     /// Writes a file (usually a spec) into the workspace, and returns its path.
-    fn spec(&self, name: &str, text: &str) -> PathBuf {
+    fn write_file(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         std::fs::write(&path, text).unwrap();
         path
     }
 
     fn render(&self, spec: &Path) -> Run {
-        capture(cachewright().arg("render").arg(spec).arg("-o").arg(self.out()))
+        capture(cachewright().arg("render").arg(spec).arg("-o").arg(self.out_dir()))
     }
 
     #[track_caller]
@@ -54,12 +54,12 @@ impl Workspace {
         run
     }
 
-    fn check(&self, spec: &Path) -> Run {
-        capture(cachewright().arg("render").arg(spec).arg("--check").arg("-o").arg(self.out()))
+    fn render_check(&self, spec: &Path) -> Run {
+        capture(cachewright().arg("render").arg(spec).arg("--check").arg("-o").arg(self.out_dir()))
     }
 
-    fn tree(&self) -> Tree {
-        tree(&self.out())
+    fn output_tree(&self) -> Tree {
+        tree(&self.out_dir())
     }
 
     /// The files that a spec renders into an empty directory.
@@ -97,10 +97,10 @@ fn tree(dir: &Path) -> Tree {
 
 /// A spec whose deployment `s` has `nodes` standalone servers on one host.
 fn spec(nodes: usize, hz: usize) -> String {
-    deployment("s", nodes, hz)
+    spec_with_deployment("s", nodes, hz)
 }
 
-fn deployment(name: &str, nodes: usize, hz: usize) -> String {
+fn spec_with_deployment(name: &str, nodes: usize, hz: usize) -> String {
     let hosts = vec!["\"a\""; nodes].join(", ");
     let mut text = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n".to_owned();
     write!(
@@ -112,7 +112,7 @@ fn deployment(name: &str, nodes: usize, hz: usize) -> String {
 }
 
 /// Two servers and an additional file for each, from the template templates/x.j2.
-fn with_artifact(path: &str) -> String {
+fn spec_with_artifact(path: &str) -> String {
     let spec = spec(2, 10).replace("name = \"t\"\n", "name = \"t\"\ntemplates = \"templates\"\n");
     format!("{spec}[artifacts.x]\ntemplate = \"x.j2\"\nper = \"node\"\npath = \"{path}\"\n")
 }

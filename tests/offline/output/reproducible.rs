@@ -8,7 +8,7 @@ use crate::support::cli::{BINARY, cachewright, capture};
 use crate::support::files::repo_path;
 
 /// Copies `examples/shop`, which has several layers, into the workspace.
-fn example(workspace: &Workspace) -> std::path::PathBuf {
+fn copy_shop_example(workspace: &Workspace) -> std::path::PathBuf {
     let from = repo_path("examples/shop");
     let to = workspace.path("shop");
     std::fs::create_dir(&to).unwrap();
@@ -30,7 +30,7 @@ fn rendered(workspace: &Workspace, command: &mut Command, spec: &Path) -> Tree {
 #[test]
 fn output_does_not_depend_on_the_directory_or_environment() {
     let workspace = Workspace::new();
-    let dir = example(&workspace);
+    let dir = copy_shop_example(&workspace);
     let spec = dir.join("production.toml");
     let expected = rendered(&workspace, &mut cachewright(), &spec);
     assert!(expected.len() > 20);
@@ -64,7 +64,7 @@ fn with_umask(umask: &str) -> Command {
 #[test]
 fn modes_do_not_depend_on_the_umask() {
     let workspace = Workspace::new();
-    let spec = example(&workspace).join("production.toml");
+    let spec = copy_shop_example(&workspace).join("production.toml");
     let expected = rendered(&workspace, &mut cachewright(), &spec);
     for umask in ["000", "002", "022", "027", "077"] {
         assert_eq!(rendered(&workspace, &mut with_umask(umask), &spec), expected, "umask {umask}");
@@ -74,7 +74,7 @@ fn modes_do_not_depend_on_the_umask() {
 #[test]
 fn the_number_of_processors_does_not_matter() {
     let workspace = Workspace::new();
-    let spec = example(&workspace).join("production.toml");
+    let spec = copy_shop_example(&workspace).join("production.toml");
     let expected = rendered(&workspace, &mut cachewright(), &spec);
     let mut single_cpu = Command::new("taskset");
     single_cpu.args(["-c", "0"]).arg(BINARY);
@@ -88,7 +88,7 @@ fn the_number_of_processors_does_not_matter() {
 #[test]
 fn layers_that_do_not_overlap_can_come_in_any_order() {
     let workspace = Workspace::new();
-    let dir = example(&workspace);
+    let dir = copy_shop_example(&workspace);
     let spec = dir.join("production.toml");
     let expected = rendered(&workspace, &mut cachewright(), &spec);
     let text = std::fs::read_to_string(&spec).unwrap();
@@ -118,7 +118,7 @@ fn the_order_of_tables_does_not_matter() {
             order.reverse();
             order
         }] {
-            let spec = workspace.spec("spec.toml", &format!("{head}{}", order.concat()));
+            let spec = workspace.write_file("spec.toml", &format!("{head}{}", order.concat()));
             results.push(rendered(&workspace, &mut cachewright(), &spec));
         }
     }

@@ -8,7 +8,7 @@ use std::process::Command;
 use super::{WORK_DIR, Workspace, spec, tree};
 use crate::support::cli::{Run, cachewright, capture, unprivileged};
 use crate::support::files::set_mode;
-use crate::support::tools::succeed;
+use crate::support::tools::run_successfully;
 
 const CONF: &str = "s/a-6379/redis.conf";
 
@@ -24,7 +24,7 @@ fn assert_fails(run: &Run, words: &[&str]) {
 #[test]
 fn links_do_not_lead_outside() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
     let elsewhere = workspace.path("elsewhere");
     for (link, target) in [
         ("s", "elsewhere"),
@@ -33,14 +33,14 @@ fn links_do_not_lead_outside() {
         (WORK_DIR, "elsewhere"),
         ("manifest.json", "elsewhere/file"),
     ] {
-        std::fs::create_dir_all(workspace.out().join(link).parent().unwrap()).unwrap();
+        std::fs::create_dir_all(workspace.out_dir().join(link).parent().unwrap()).unwrap();
         std::fs::create_dir_all(&elsewhere).unwrap();
         std::fs::write(elsewhere.join("file"), "mine\n").unwrap();
-        symlink(workspace.path(target), workspace.out().join(link)).unwrap();
+        symlink(workspace.path(target), workspace.out_dir().join(link)).unwrap();
         assert_fails(&workspace.render(&spec_path), &[link, "symbolic link"]);
         assert_eq!(tree(&elsewhere).len(), 1, "{link}");
         assert_eq!(std::fs::read(elsewhere.join("file")).unwrap(), b"mine\n");
-        std::fs::remove_dir_all(workspace.out()).unwrap();
+        std::fs::remove_dir_all(workspace.out_dir()).unwrap();
         std::fs::remove_dir_all(&elsewhere).unwrap();
     }
 }
@@ -48,9 +48,9 @@ fn links_do_not_lead_outside() {
 #[test]
 fn the_output_dir_may_be_a_symlink() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
     std::fs::create_dir(workspace.path("real")).unwrap();
-    symlink(workspace.path("real"), workspace.out()).unwrap();
+    symlink(workspace.path("real"), workspace.out_dir()).unwrap();
     workspace.render_ok(&spec_path);
     assert_eq!(tree(&workspace.path("real")), workspace.fresh_render(&spec_path));
     // A dangling symlink is rejected.
@@ -61,13 +61,14 @@ fn the_output_dir_may_be_a_symlink() {
 #[test]
 fn removing_does_not_follow_links() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
     workspace.render_ok(&spec_path);
     // Move the rendered files elsewhere, and leave a symlink to them in their place.
-    std::fs::rename(workspace.out().join("s"), workspace.path("kept")).unwrap();
-    symlink(workspace.path("kept"), workspace.out().join("s")).unwrap();
+    std::fs::rename(workspace.out_dir().join("s"), workspace.path("kept")).unwrap();
+    symlink(workspace.path("kept"), workspace.out_dir().join("s")).unwrap();
     let kept = tree(&workspace.path("kept"));
-    let run = workspace.render_ok(&workspace.spec("two.toml", &super::deployment("other", 1, 10)));
+    let run =
+        workspace.render_ok(&workspace.write_file("two.toml", &super::spec_with_deployment("other", 1, 10)));
     assert!(run.err.contains("warning: "), "{}", run.err);
     assert_eq!(tree(&workspace.path("kept")), kept);
 }
@@ -75,16 +76,16 @@ fn removing_does_not_follow_links() {
 #[test]
 fn a_manifest_cannot_name_files_outside() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
     workspace.render_ok(&spec_path);
-    let victim = workspace.spec("victim", "");
+    let victim = workspace.write_file("victim", "");
     let sha256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
     for path in ["../victim", "s/../../victim", victim.to_str().unwrap(), "./../victim", "", "s/"] {
         let manifest = serde_json::json!({
             "format": 1, "spec": "t",
             "files": [{ "path": path, "sha256": sha256, "mode": "0644", "install": "replace", "deployment": "s" }],
         });
-        std::fs::write(workspace.out().join("manifest.json"), manifest.to_string()).unwrap();
+        std::fs::write(workspace.out_dir().join("manifest.json"), manifest.to_string()).unwrap();
         assert_fails(&workspace.render(&spec_path), &["manifest.json", "outside the folder"]);
         assert!(victim.exists());
     }
@@ -93,9 +94,9 @@ fn a_manifest_cannot_name_files_outside() {
 #[test]
 fn a_corrupt_manifest_is_an_error() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
     workspace.render_ok(&spec_path);
-    let path = workspace.out().join("manifest.json");
+    let path = workspace.out_dir().join("manifest.json");
     let original = std::fs::read_to_string(&path).unwrap();
     for damaged in [
         "",
@@ -106,10 +107,10 @@ fn a_corrupt_manifest_is_an_error() {
         &original.replace("\"format\": 1", "\"format\": 2"),
     ] {
         std::fs::write(&path, damaged).unwrap();
-        let before = workspace.tree();
+        let before = workspace.output_tree();
         assert_fails(&workspace.render(&spec_path), &["manifest.json", "version control"]);
-        assert_fails(&workspace.check(&spec_path), &["manifest.json"]);
-        assert_eq!(workspace.tree(), before);
+        assert_fails(&workspace.render_check(&spec_path), &["manifest.json"]);
+        assert_eq!(workspace.output_tree(), before);
     }
     std::fs::write(&path, original).unwrap();
     workspace.render_ok(&spec_path);
@@ -118,8 +119,8 @@ fn a_corrupt_manifest_is_an_error() {
 #[test]
 fn wrong_types_of_files_are_rejected() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
-    let file = workspace.spec("file", "mine\n");
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
+    let file = workspace.write_file("file", "mine\n");
     assert_fails(
         &capture(cachewright().arg("render").arg(&spec_path).arg("-o").arg(&file)),
         &["file", "is not a folder"],
@@ -129,51 +130,55 @@ fn wrong_types_of_files_are_rejected() {
         &["below"],
     );
     // A file in the place of a directory.
-    std::fs::create_dir(workspace.out()).unwrap();
-    std::fs::write(workspace.out().join("s"), "mine\n").unwrap();
+    std::fs::create_dir(workspace.out_dir()).unwrap();
+    std::fs::write(workspace.out_dir().join("s"), "mine\n").unwrap();
     assert_fails(&workspace.render(&spec_path), &["out/s is a file, but a folder should be there"]);
-    std::fs::remove_file(workspace.out().join("s")).unwrap();
+    std::fs::remove_file(workspace.out_dir().join("s")).unwrap();
     // A directory in the place of a file, and a pipe without a writer.
-    std::fs::create_dir_all(workspace.out().join(CONF)).unwrap();
+    std::fs::create_dir_all(workspace.out_dir().join(CONF)).unwrap();
     assert_fails(&workspace.render(&spec_path), &[CONF, "is a folder, but a file should be there"]);
-    std::fs::remove_dir(workspace.out().join(CONF)).unwrap();
-    assert!(Command::new("mkfifo").arg(workspace.out().join(CONF)).status().unwrap().success());
+    std::fs::remove_dir(workspace.out_dir().join(CONF)).unwrap();
+    assert!(Command::new("mkfifo").arg(workspace.out_dir().join(CONF)).status().unwrap().success());
     assert_fails(&workspace.render(&spec_path), &[CONF, "is a pipe, but a file should be there"]);
-    std::fs::remove_file(workspace.out().join(CONF)).unwrap();
+    std::fs::remove_file(workspace.out_dir().join(CONF)).unwrap();
     workspace.render_ok(&spec_path);
-    assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path));
+    assert_eq!(workspace.output_tree(), workspace.fresh_render(&spec_path));
 }
 
 #[test]
 fn a_dir_that_cannot_be_written_stays_as_it_is() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    let second_spec = workspace.spec("two.toml", &spec(2, 20));
+    let first_spec = workspace.write_file("one.toml", &spec(2, 10));
+    let second_spec = workspace.write_file("two.toml", &spec(2, 20));
     workspace.render_ok(&first_spec);
-    let before = workspace.tree();
+    let before = workspace.output_tree();
     let render = || {
         capture(
-            unprivileged(workspace.dir.path()).arg("render").arg(&second_spec).arg("-o").arg(workspace.out()),
+            unprivileged(workspace.dir.path())
+                .arg("render")
+                .arg(&second_spec)
+                .arg("-o")
+                .arg(workspace.out_dir()),
         )
     };
-    set_mode(&workspace.out(), 0o555);
+    set_mode(&workspace.out_dir(), 0o555);
     assert_fails(&render(), &["cannot write", "Permission denied"]);
-    assert_eq!(workspace.tree(), before);
+    assert_eq!(workspace.output_tree(), before);
     // If only one subdirectory is read-only, the files in writable directories are not replaced either.
-    set_mode(&workspace.out(), 0o777);
-    set_mode(&workspace.out().join("s/a-6380"), 0o555);
-    set_mode(&workspace.out().join("s/a-6379"), 0o777);
+    set_mode(&workspace.out_dir(), 0o777);
+    set_mode(&workspace.out_dir().join("s/a-6380"), 0o555);
+    set_mode(&workspace.out_dir().join("s/a-6379"), 0o777);
     for path in before.keys().filter(|path| path.ends_with("redis.conf")) {
-        set_mode(&workspace.out().join(path), 0o644);
+        set_mode(&workspace.out_dir().join(path), 0o644);
     }
-    let before = workspace.tree();
+    let before = workspace.output_tree();
     assert_fails(&render(), &["cannot write to", "a-6380", "Permission denied"]);
-    assert_eq!(workspace.tree(), before);
-    set_mode(&workspace.out().join("s/a-6380"), 0o755);
+    assert_eq!(workspace.output_tree(), before);
+    set_mode(&workspace.out_dir().join("s/a-6380"), 0o755);
     // A file that cannot be read.
-    set_mode(&workspace.out().join(CONF), 0o200);
+    set_mode(&workspace.out_dir().join(CONF), 0o200);
     assert_fails(&render(), &["cannot read", CONF, "Permission denied"]);
-    set_mode(&workspace.out().join(CONF), 0o600);
+    set_mode(&workspace.out_dir().join(CONF), 0o600);
     // A directory that cannot be created.
     let below = workspace.path("closed");
     std::fs::create_dir(&below).unwrap();
@@ -183,7 +188,7 @@ fn a_dir_that_cannot_be_written_stays_as_it_is() {
     );
     assert_fails(&run, &["cannot create the folder", "Permission denied"]);
     workspace.render_ok(&second_spec);
-    assert_eq!(workspace.tree(), workspace.fresh_render(&second_spec));
+    assert_eq!(workspace.output_tree(), workspace.fresh_render(&second_spec));
 }
 
 /// A small separate file system.
@@ -195,7 +200,7 @@ impl Tmpfs {
     fn mount(mount_point: &Path, size: &str) -> Self {
         std::fs::create_dir(mount_point).unwrap();
         let options = format!("size={size},mode=777");
-        succeed(
+        run_successfully(
             Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(mount_point),
         );
         Tmpfs { mount_point: mount_point.to_owned() }
@@ -215,16 +220,16 @@ fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "256k");
     let out = tmpfs.mount_point.join("out");
     let render = |spec: &Path| capture(cachewright().arg("render").arg(spec).arg("-o").arg(&out));
-    let first_spec = workspace.spec("one.toml", &spec(4, 10));
+    let first_spec = workspace.write_file("one.toml", &spec(4, 10));
     let fits = render(&first_spec);
     assert_eq!(fits.code, Some(0), "{fits:?}");
     let before = tree(&out);
-    let large = workspace.spec("large.toml", &spec(1000, 20));
+    let large = workspace.write_file("large.toml", &spec(1000, 20));
     let full = render(&large);
     assert_fails(&full, &["No space left on device", "out/s/"]);
     assert_eq!(tree(&out), before);
     // The failed attempt uses no space, so smaller output still fits.
-    let second_spec = workspace.spec("two.toml", &spec(4, 20));
+    let second_spec = workspace.write_file("two.toml", &spec(4, 20));
     assert_eq!(render(&second_spec).code, Some(0));
     assert_eq!(tree(&out), workspace.fresh_render(&second_spec));
     // If the output directory did not exist before the failed run, it does not exist afterwards.
@@ -239,13 +244,13 @@ fn a_read_only_file_system_is_an_error_as_root() {
     let workspace = Workspace::new();
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "1m");
     let out = tmpfs.mount_point.join("out");
-    let first_spec = workspace.spec("one.toml", &spec(4, 10));
+    let first_spec = workspace.write_file("one.toml", &spec(4, 10));
     assert_eq!(capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(&out)).code, Some(0));
     let read_only =
         Command::new("mount").args(["-o", "remount,ro"]).arg(&tmpfs.mount_point).status().unwrap();
     assert!(read_only.success());
     let before = tree(&out);
-    let second_spec = workspace.spec("two.toml", &spec(4, 20));
+    let second_spec = workspace.write_file("two.toml", &spec(4, 20));
     let run = capture(cachewright().arg("render").arg(&second_spec).arg("-o").arg(&out));
     assert_fails(&run, &["cannot write", "Read-only file system"]);
     assert_eq!(tree(&out), before);
@@ -258,17 +263,17 @@ fn a_read_only_file_system_is_an_error_as_root() {
 #[test]
 fn one_writer_at_a_time() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let first_spec = workspace.write_file("one.toml", &spec(2, 10));
     workspace.render_ok(&first_spec);
-    let before = workspace.tree();
-    let lock = std::fs::File::open(workspace.out()).unwrap();
+    let before = workspace.output_tree();
+    let lock = std::fs::File::open(workspace.out_dir()).unwrap();
     lock.lock().unwrap();
-    let second_spec = workspace.spec("two.toml", &spec(2, 20));
+    let second_spec = workspace.write_file("two.toml", &spec(2, 20));
     assert_fails(&workspace.render(&second_spec), &["another cachewright is writing", "lock"]);
     // Checking does not have to wait.
-    assert_eq!(workspace.check(&first_spec).code, Some(0));
+    assert_eq!(workspace.render_check(&first_spec).code, Some(0));
     drop(lock);
-    assert_eq!(workspace.tree(), before);
+    assert_eq!(workspace.output_tree(), before);
     workspace.render_ok(&second_spec);
 }
 
@@ -277,9 +282,9 @@ fn one_writer_at_a_time() {
 fn links_in_the_work_dir_are_not_followed() {
     for name in ["staged", ".gitignore", "pending-0.json"] {
         let workspace = Workspace::new();
-        let spec_path = workspace.spec("one.toml", &spec(2, 10));
-        let foreign_file = workspace.spec("precious", "mine\n");
-        let work = workspace.out().join(WORK_DIR);
+        let spec_path = workspace.write_file("one.toml", &spec(2, 10));
+        let foreign_file = workspace.write_file("precious", "mine\n");
+        let work = workspace.out_dir().join(WORK_DIR);
         for (target, content) in [(foreign_file.clone(), Some("mine\n")), (workspace.path("made"), None)] {
             std::fs::create_dir_all(&work).unwrap();
             symlink(&target, work.join(name)).unwrap();
@@ -288,10 +293,10 @@ fn links_in_the_work_dir_are_not_followed() {
                 assert_fails(&run, &[name, "is a symbolic link, but a file should be there"]);
             } else {
                 assert_eq!(run.code, Some(0), "{name}: {run:?}");
-                assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path), "{name}");
+                assert_eq!(workspace.output_tree(), workspace.fresh_render(&spec_path), "{name}");
             }
             assert_eq!(std::fs::read_to_string(&target).ok().as_deref(), content, "{name}");
-            std::fs::remove_dir_all(workspace.out()).unwrap();
+            std::fs::remove_dir_all(workspace.out_dir()).unwrap();
         }
     }
 }
@@ -299,9 +304,9 @@ fn links_in_the_work_dir_are_not_followed() {
 #[test]
 fn a_pipe_as_a_pending_manifest_does_not_block() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
-    std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
-    let pipe = workspace.out().join(WORK_DIR).join("pending-0.json");
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
+    std::fs::create_dir_all(workspace.out_dir().join(WORK_DIR)).unwrap();
+    let pipe = workspace.out_dir().join(WORK_DIR).join("pending-0.json");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     assert_fails(&workspace.render(&spec_path), &["pending-0.json", "is a pipe, but a file should be there"]);
 }
@@ -309,10 +314,10 @@ fn a_pipe_as_a_pending_manifest_does_not_block() {
 #[test]
 fn incomplete_manifests_of_killed_runs_are_removed() {
     let workspace = Workspace::new();
-    let spec_path = workspace.spec("one.toml", &spec(2, 10));
-    std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
-    std::fs::create_dir(workspace.out().join(WORK_DIR).join("staged")).unwrap();
-    std::fs::write(workspace.out().join(WORK_DIR).join("staged/manifest.json"), "{").unwrap();
+    let spec_path = workspace.write_file("one.toml", &spec(2, 10));
+    std::fs::create_dir_all(workspace.out_dir().join(WORK_DIR)).unwrap();
+    std::fs::create_dir(workspace.out_dir().join(WORK_DIR).join("staged")).unwrap();
+    std::fs::write(workspace.out_dir().join(WORK_DIR).join("staged/manifest.json"), "{").unwrap();
     workspace.render_ok(&spec_path);
-    assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path));
+    assert_eq!(workspace.output_tree(), workspace.fresh_render(&spec_path));
 }

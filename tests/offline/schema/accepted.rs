@@ -3,7 +3,7 @@
 use cachewright::pipeline::example::compile_example;
 use cachewright::servers::catalog::{Build, Engine, Modules, Target, supported_minors};
 
-use super::validator::{Schema, layer};
+use super::validator::{Schema, layer_as_json};
 use crate::support::random_spec;
 use crate::support::tls::Certificates;
 
@@ -20,11 +20,11 @@ fn random_valid_specs_satisfy_the_schema() {
         for minor in supported_minors(engine) {
             for seed in 1..=CASES {
                 let spec = random_spec::spec(seed, &Target::new(engine, minor.range, build), &certificates);
-                if compile_example(&spec.text, &[]).checked().is_none() {
+                if compile_example(&spec.text, &[]).checked_model().is_none() {
                     continue;
                 }
                 accepted += 1;
-                let errors = schema.errors(&layer("a.toml", &spec.text).unwrap());
+                let errors = schema.errors(&layer_as_json("a.toml", &spec.text).unwrap());
                 if !errors.is_empty() {
                     mismatches.push(format!(
                         "{engine} {}, seed {seed}, {}: {errors:#?}",

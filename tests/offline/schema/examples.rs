@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::validator::{Schema, layer};
+use super::validator::{Schema, layer_as_json};
 use cachewright::diagnostic::Rule;
 
 fn is_layer(path: &Path) -> bool {
@@ -34,7 +34,7 @@ fn every_layer_satisfies_the_schema() {
     assert!(layers.len() >= 11, "{layers:?}");
     for path in layers {
         let text = std::fs::read_to_string(&path).unwrap();
-        let layer = layer(&path.to_string_lossy(), &text).unwrap();
+        let layer = layer_as_json(&path.to_string_lossy(), &text).unwrap();
         let errors = schema.errors(&layer);
         assert!(errors.is_empty(), "{}: {errors:#?}", path.display());
     }
@@ -44,11 +44,11 @@ fn every_layer_satisfies_the_schema() {
 fn every_passing_example_of_a_rule_satisfies_the_schema() {
     let schema = Schema::new();
     for rule in Rule::offline() {
-        let example = rule.passing();
+        let example = rule.passing_example();
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
         // An example's files can include templates, to which the schema does not apply.
         for (path, text) in texts.filter(|(path, _)| is_layer(Path::new(path))) {
-            let errors = schema.errors(&layer(&path, &text).unwrap());
+            let errors = schema.errors(&layer_as_json(&path, &text).unwrap());
             assert!(errors.is_empty(), "{} {path}: {errors:#?}", rule.name);
         }
     }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use cachewright::diagnostic::Level;
 use cachewright::pipeline::Compiled;
 
-use super::validator::{Schema, layer};
+use super::validator::{Schema, layer_as_json};
 use crate::mutations::mutate::mutations;
 use crate::mutations::specs;
 use crate::support::random::Random;
 
-fn accepted(compiled: &Compiled) -> bool {
+fn check_accepts(compiled: &Compiled) -> bool {
     compiled.diagnostics.iter().all(|finding| finding.level != Level::Error)
 }
 
@@ -27,16 +27,16 @@ fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
     let mut kinds: BTreeMap<&str, Stats> = BTreeMap::new();
     let mut mismatches = Vec::new();
     for spec in specs::all() {
-        for path in spec.texts.keys() {
+        for path in spec.files.keys() {
             for mutation in mutations(&spec, path, &mut Random::new(1)) {
-                let Some(layer) = layer(path, &mutation.text) else { continue };
+                let Some(layer) = layer_as_json(path, &mutation.text) else { continue };
                 let stats = kinds.entry(mutation.kind).or_default();
                 stats.tried += 1;
                 if schema.accepts(&layer) {
                     continue;
                 }
                 stats.rejected += 1;
-                if accepted(&spec.with(path, mutation.text).compile()) {
+                if check_accepts(&spec.with_file(path, mutation.text).compile()) {
                     mismatches.push(format!("{path}: {}: {:?}", mutation.description, schema.errors(&layer)));
                 }
             }
@@ -56,7 +56,7 @@ const BASE: &str = "format = 1\nname = \"x\"\n\
     memcached.m.version = \"1.6.38\"\nmemcached.m.hosts = [\"a\"]\n";
 
 /// The base spec with a line added to a table, or a part of the text replaced.
-fn changed(change: &(&str, &str)) -> String {
+fn base_spec_with_change(change: &(&str, &str)) -> String {
     let (from, to) = change;
     assert!(from.is_empty() || BASE.contains(from), "{from}");
     if from.is_empty() { format!("{BASE}{to}\n") } else { BASE.replacen(from, to, 1) }
@@ -176,9 +176,9 @@ const VALID: &[(&str, &str)] = &[
 fn typos_are_rejected_if_check_refuses_them() {
     let schema = Schema::new();
     for change in INVALID {
-        let text = changed(change);
-        let layer = layer("a.toml", &text).unwrap_or_else(|| panic!("no TOML: {text}"));
-        assert!(!accepted(&specs::compile_text(text.clone())), "check accepts {change:?}");
+        let text = base_spec_with_change(change);
+        let layer = layer_as_json("a.toml", &text).unwrap_or_else(|| panic!("no TOML: {text}"));
+        assert!(!check_accepts(&specs::compile_text(text.clone())), "check accepts {change:?}");
         assert!(!schema.accepts(&layer), "the schema accepts {change:?}");
     }
 }
@@ -187,11 +187,11 @@ fn typos_are_rejected_if_check_refuses_them() {
 fn unusual_but_valid_specs_are_accepted() {
     let schema = Schema::new();
     for change in VALID {
-        let text = changed(change);
-        let Some(layer) = layer("a.toml", &text) else { panic!("no TOML: {text}") };
+        let text = base_spec_with_change(change);
+        let Some(layer) = layer_as_json("a.toml", &text) else { panic!("no TOML: {text}") };
         let compiled = specs::compile_text(text.clone());
         let findings: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();
-        assert!(accepted(&compiled), "check refuses {change:?}: {findings:?}");
+        assert!(check_accepts(&compiled), "check refuses {change:?}: {findings:?}");
         let errors = schema.errors(&layer);
         assert!(errors.is_empty(), "the schema refuses {change:?}: {errors:#?}");
     }
@@ -202,7 +202,7 @@ fn artifact_paths_and_modes_are_validated() {
     let schema = Schema::new();
     let accepts = |path: &str, mode: &str| {
         let text = format!("artifacts.a = {{ path = \"{path}\", mode = \"{mode}\" }}\n");
-        schema.accepts(&layer("a.toml", &text).unwrap())
+        schema.accepts(&layer_as_json("a.toml", &text).unwrap())
     };
     for path in ["motd", "monitoring/targets.json", "a b/c.d/e-f", "grüße", "a..b"] {
         assert!(accepts(path, "0644"), "{path}");
@@ -230,7 +230,7 @@ fn layers_can_be_incomplete_and_remove_keys() {
         "redis.s.replication.password = { unset = [\"env\"], file = \"/a\" }",
         "sentinels.main.config = { unset = [\"loglevel\"] }\nprofiles.p.config.maxmemory = 1",
     ] {
-        let errors = schema.errors(&layer("a.toml", text).unwrap());
+        let errors = schema.errors(&layer_as_json("a.toml", text).unwrap());
         assert!(errors.is_empty(), "{text}: {errors:#?}");
     }
 }

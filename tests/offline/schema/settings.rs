@@ -60,7 +60,7 @@ fn lists_are_accepted_where_check_accepts_them() {
 #[test]
 fn secrets_must_be_references() {
     let schema = Schema::new();
-    let validator = schema.definition("redis-constraints/properties/requirepass");
+    let validator = schema.validator_for_definition("redis-constraints/properties/requirepass");
     for valid in
         [json!({ "env": "A" }), json!({ "file": "/a" }), json!(""), json!({ "override": { "env": "A" } })]
     {
@@ -76,7 +76,7 @@ fn secrets_must_be_references() {
 #[test]
 fn suggestions_have_current_names_and_enum_values() {
     let schema = Schema::new();
-    let suggestions = schema.at("/definitions/redis-suggestions/properties");
+    let suggestions = schema.value_at("/definitions/redis-suggestions/properties");
     let policy = &suggestions["maxmemory-policy"];
     assert!(policy["enum"].as_array().unwrap().contains(&json!("allkeys-lru")), "{policy}");
     assert!(policy["description"].as_str().unwrap().contains("evicted"), "{policy}");

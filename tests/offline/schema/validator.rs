@@ -13,11 +13,11 @@ impl Schema {
     pub(crate) fn new() -> Self {
         let document: Value = serde_json::from_str(&cachewright::report::reference::schema(&[])).unwrap();
         jsonschema::draft7::meta::validate(&document).unwrap();
-        Schema { validator: compiled(&document), document }
+        Schema { validator: build_validator(&document), document }
     }
 
     /// Builds a validator for the subschema at `#/definitions/{pointer}`.
-    pub(crate) fn definition(&self, pointer: &str) -> Validator {
+    pub(crate) fn validator_for_definition(&self, pointer: &str) -> Validator {
         assert!(
             self.document.pointer(&format!("/definitions/{pointer}")).is_some(),
             "no definition {pointer}"
@@ -25,11 +25,11 @@ impl Schema {
         let mut schema =
             json!({ "$schema": self.document["$schema"], "$ref": format!("#/definitions/{pointer}") });
         schema["definitions"] = self.document["definitions"].clone();
-        compiled(&schema)
+        build_validator(&schema)
     }
 
     /// The value at a JSON pointer.
-    pub(crate) fn at(&self, pointer: &str) -> &Value {
+    pub(crate) fn value_at(&self, pointer: &str) -> &Value {
         self.document.pointer(pointer).unwrap_or_else(|| panic!("nothing at {pointer}"))
     }
 
@@ -44,12 +44,12 @@ impl Schema {
     }
 }
 
-fn compiled(schema: &Value) -> Validator {
+fn build_validator(schema: &Value) -> Validator {
     jsonschema::options().with_draft(Draft::Draft7).should_validate_formats(true).build(schema).unwrap()
 }
 
 /// A layer as JSON, like editors pass it to validators: dates are strings. `None` if it cannot be read.
-pub(crate) fn layer(path: &str, text: &str) -> Option<Value> {
+pub(crate) fn layer_as_json(path: &str, text: &str) -> Option<Value> {
     let is_json = std::path::Path::new(path).extension().is_some_and(|extension| extension == "json");
     if is_json { serde_json::from_str(text).ok() } else { Some(table(&text.parse().ok()?)) }
 }

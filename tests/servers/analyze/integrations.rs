@@ -5,16 +5,20 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::{command_with, spec_for};
+use super::{cachewright_with_args, spec_for};
 use crate::support::cli::BINARY;
 use crate::support::servers::{Engine, Servers};
-use crate::support::tools::{python, succeed, tool};
+use crate::support::tools::{python, run_successfully, tool};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn graph_prints_mermaid() {
-    let graph =
-        succeed(&mut command_with(&["graph", "examples/shop/production.toml", "--format", "mermaid"]));
+    let graph = run_successfully(&mut cachewright_with_args(&[
+        "graph",
+        "examples/shop/production.toml",
+        "--format",
+        "mermaid",
+    ]));
     insta::assert_snapshot!("mermaid", graph);
 }
 
@@ -23,7 +27,9 @@ fn graph_prints_mermaid() {
 fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
     let promtool = tool("promtool");
     let out = tempfile::tempdir().unwrap();
-    succeed(command_with(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()));
+    run_successfully(
+        cachewright_with_args(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()),
+    );
     insta::assert_snapshot!("mcp", fs::read_to_string(out.path().join(".mcp.json")).unwrap());
     let dir = out.path().join("monitoring");
     let dashboard: Value = serde_json::from_slice(&fs::read(dir.join("dashboard.json")).unwrap()).unwrap();
@@ -33,7 +39,7 @@ fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
         .unwrap();
     fs::copy("tests/servers/analyze/alerts.yml", dir.join("alerts.yml")).unwrap();
     for args in ["check rules --lint-fatal rules.yml queries.yml", "test rules alerts.yml"] {
-        succeed(Command::new(&promtool).args(args.split(' ')).current_dir(&dir));
+        run_successfully(Command::new(&promtool).args(args.split(' ')).current_dir(&dir));
     }
 }
 
@@ -44,5 +50,5 @@ fn the_official_mcp_client_lists_and_calls_the_tools() {
     let node = server.launch().start();
     let (dir, _) = spec_for(&node, "config.hz = 20\n");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/servers/analyze/mcp_client.py");
-    succeed(python.args([script, BINARY]).current_dir(dir.path()));
+    run_successfully(python.args([script, BINARY]).current_dir(dir.path()));
 }

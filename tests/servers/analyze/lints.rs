@@ -1,6 +1,6 @@
 //! `[lints]` sets the levels of the rules of `analyze`.
 
-use super::{analyze, command_with, findings, run, spec_for};
+use super::{analyze, cachewright_with_args, findings, run, spec_for};
 use crate::support::servers::{Servers, in_parallel};
 
 #[test]
@@ -21,7 +21,11 @@ fn lints_set_the_level_and_the_exit_code() {
                 1,
                 "big-keys=critical",
             ),
-            ("lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }", 1, default_findings),
+            (
+                "lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }",
+                1,
+                default_findings,
+            ),
         ] {
             let (_dir, spec) = spec_for(&instance, lints);
             let (code, result) = analyze(&[&spec]);
@@ -30,7 +34,8 @@ fn lints_set_the_level_and_the_exit_code() {
                 .collect();
             assert_eq!((code, actual.join(" ").as_str()), (exit, expected), "{lints}");
 
-            let check = String::from_utf8(command_with(&["check", &spec]).output().unwrap().stdout).unwrap();
+            let check =
+                String::from_utf8(cachewright_with_args(&["check", &spec]).output().unwrap().stdout).unwrap();
             assert!(check.contains("shop.toml") && !check.contains("unused-lint-level"), "{check}");
         }
     });

@@ -6,19 +6,19 @@ use std::process::Stdio;
 
 use cachewright::live::{self, ConnectOptions, KeySample, NodeState, Reading, Timeouts};
 
-use super::{analyze, command_with, repeat, run, spec_for, under_load, url};
-use crate::support::fleet::{cluster_nodes, join, replicated};
+use super::{analyze, cachewright_with_args, run, run_repeatedly, spec_for, under_load, url_arg};
+use crate::support::fleet::{cluster_nodes, join_into_cluster, replicated};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers, in_parallel};
-use crate::support::tools::succeed;
+use crate::support::tools::run_successfully;
 use crate::support::wait;
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
 }
 
-pub(crate) fn reading(node: &RunningServer) -> (ConnectOptions, Reading) {
-    let server = ConnectOptions::new(&node.socket().to_string().parse().unwrap());
+pub(crate) fn take_reading(node: &RunningServer) -> (ConnectOptions, Reading) {
+    let server = ConnectOptions::new(&node.socket_addr().to_string().parse().unwrap());
     let reading = block_on(live::read(&server, Timeouts::default())).unwrap();
     (server, reading)
 }
@@ -28,16 +28,16 @@ pub(crate) fn reading(node: &RunningServer) -> (ConnectOptions, Reading) {
 fn samples_change_neither_the_hit_rate_nor_idle_times() {
     for server in Servers::all().iter().filter(|server| server.engine.is_redis_like()) {
         let node = server.launch().start();
-        repeat(&node, 30, "SET # x");
+        run_repeatedly(&node, 30, "SET # x");
         let dump: Vec<u8> = redis::from_redis_value(node.command(&["DUMP", "0"])).unwrap();
         redis::cmd("RESTORE")
             .arg(("old", 0, dump, "IDLETIME", 1000))
             .exec(&mut node.connect().unwrap())
             .unwrap();
         run(&node, "CONFIG RESETSTAT");
-        repeat(&node, 40, "GET #");
+        run_repeatedly(&node, 40, "GET #");
         for _ in 0..2 {
-            let metrics = &analyze(&[&url(&node)]).1["metrics"];
+            let metrics = &analyze(&[&url_arg(&node)]).1["metrics"];
             assert!(metrics["hitRate"] == 75 && metrics["hitRateSinceStart"] == true, "{server}: {metrics}");
         }
         let idle: u32 = redis::from_redis_value(node.command(&["OBJECT", "IDLETIME", "old"])).unwrap();
@@ -50,20 +50,21 @@ fn samples_change_neither_the_hit_rate_nor_idle_times() {
 fn rates_come_from_two_readings_and_samples_from_a_replica() {
     let server = Servers::get(Engine::Valkey, "9");
     let replica_set = replicated(server, 1, &[]);
-    repeat(&replica_set.primary, 5000, "GET #");
-    repeat(&replica_set.primary, 500, "SET # x");
+    run_repeatedly(&replica_set.primary, 5000, "GET #");
+    run_repeatedly(&replica_set.primary, 500, "SET # x");
     under_load(
-        || repeat(&replica_set.primary, 500, "GET #"),
+        || run_repeatedly(&replica_set.primary, 500, "GET #"),
         || {
             wait::until("only recent reads count", || {
-                let (_, result) = analyze(&[&url(&replica_set.primary), &url(&replica_set.replicas[0])]);
+                let (_, result) =
+                    analyze(&[&url_arg(&replica_set.primary), &url_arg(&replica_set.replicas[0])]);
                 result["metrics"]["hitRate"] == 100
                     && result["nodes"][1]["metrics"]["replicationLagSeconds"].is_number()
             });
         },
     );
     let scanned = [&replica_set.primary, &replica_set.replicas[0]]
-        .map(|node| node.text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
+        .map(|node| node.command_text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
     assert_eq!(scanned, [false, true]);
 }
 
@@ -72,15 +73,18 @@ fn rates_come_from_two_readings_and_samples_from_a_replica() {
 fn the_key_sample_is_stable_while_the_keyspace_grows() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let cluster = cluster_nodes(server, 1, &[]);
-        join(&cluster);
+        join_into_cluster(&cluster);
         for node in [&server.launch().start(), &cluster[0]] {
-            repeat(node, 30_000, "SET # x");
-            let (server, Reading { state: NodeState::Server(state), .. }) = reading(node) else { panic!() };
+            run_repeatedly(node, 30_000, "SET # x");
+            let (server, Reading { state: NodeState::Server(state), .. }) = take_reading(node) else {
+                panic!()
+            };
             let timeouts = Timeouts { reply: 4 * wait::TIMEOUT, ..Timeouts::default() };
             let first = block_on(live::sample(&server, &state, None, timeouts)).unwrap();
-            repeat(node, 6000, "SET new# x");
+            run_repeatedly(node, 6000, "SET new# x");
             let second = block_on(live::sample(&server, &state, Some(&first), timeouts)).unwrap();
-            let ids = |sample: &KeySample| sample.keys.iter().map(|key| key.id).collect::<BTreeSet<_>>();
+            let ids =
+                |sample: &KeySample| sample.keys.iter().map(|key| key.name_hash).collect::<BTreeSet<_>>();
             assert!(ids(&first).difference(&ids(&second)).count() < 20);
             assert!((11_500..12_700).contains(&second.keys.len()), "{}", second.keys.len());
         }
@@ -95,7 +99,7 @@ fn the_observer_needs_each_permission_and_sees_no_values() {
         run(&node, "SET key value");
         let (_dir, spec) =
             spec_for(&node, "observer = { user = \"o\", password = { env = \"PW\" }, analyze = true }\n");
-        let run_cli = |args: &[&str]| succeed(command_with(args).env("PW", "hunter2"));
+        let run_cli = |args: &[&str]| run_successfully(cachewright_with_args(args).env("PW", "hunter2"));
         let users = run_cli(&["render", &spec, "pages/a/users.acl", "--with-secrets"]);
         let rules = users.lines().find_map(|line| line.strip_prefix("user o ")).unwrap();
         let analyze_without_permission = |permission: &str| {
@@ -136,7 +140,7 @@ fn every_format_shows_problems_and_unchecked_nodes() {
     let node = server.launch().lines(["maxmemory 64mb", "min-replicas-to-write 1"]).start();
     let (dir, spec) = spec_for(&node, "[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n");
     let texts = ["human", "github", "junit", "json", "prometheus"].map(|format| {
-        let mut command = command_with(&["analyze", "shop.toml", "--for=100ms", "--format", format]);
+        let mut command = cachewright_with_args(&["analyze", "shop.toml", "--for=100ms", "--format", format]);
         let output = command.current_dir(dir.path()).output().unwrap();
         assert_eq!(output.status.code(), Some(3));
         String::from_utf8(output.stdout).unwrap()
@@ -148,14 +152,16 @@ fn every_format_shows_problems_and_unchecked_nodes() {
         (r"cachewright_analyze_finding.* 0\n", ""),
     ];
     insta::with_settings!({ filters => filters }, { insta::assert_snapshot!("formats", texts.join("\n")) });
-    let graph = succeed(&mut command_with(&["graph", &spec, "--live"]));
+    let graph = run_successfully(&mut cachewright_with_args(&["graph", &spec, "--live"]));
     assert!(
         graph.contains("primary<br>writes-refused\"]:::critical") && graph.contains("unreachable"),
         "{graph}"
     );
     // `--watch` goes on until its output is closed.
-    let mut watch =
-        command_with(&["analyze", &spec, "--watch", "--for=100ms"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut watch = cachewright_with_args(&["analyze", &spec, "--watch", "--for=100ms"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
     let lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     assert!(lines.map(Result::unwrap).filter(|line| line.starts_with("NODE")).nth(1).is_some());
     watch.wait().unwrap();

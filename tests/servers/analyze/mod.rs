@@ -15,20 +15,21 @@ use crate::support::servers::Engine;
 use crate::support::wait;
 use serde_json::Value;
 
-fn command_with(args: &[&str]) -> Command {
+fn cachewright_with_args(args: &[&str]) -> Command {
     let mut command = cachewright();
     command.args(args);
     command
 }
 
-fn url(instance: &RunningServer) -> String {
+fn url_arg(instance: &RunningServer) -> String {
     let scheme = if instance.server().engine == Engine::Memcached { "memcached" } else { "redis" };
-    format!("--url={scheme}://{}", instance.socket())
+    format!("--url={scheme}://{}", instance.socket_addr())
 }
 
 /// Runs `cachewright analyze`, and returns its exit code and the JSON report of the first deployment.
 fn analyze(args: &[&str]) -> (i32, Value) {
-    let output = command_with(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
+    let output =
+        cachewright_with_args(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
     let document = serde_json::from_slice::<Value>(&output.stdout);
     let mut document = document.unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)));
     (output.status.code().unwrap(), document["deployments"][0].take())
@@ -52,20 +53,21 @@ fn assert_fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
 
 #[track_caller]
 fn assert_fires(instance: &RunningServer, rule: &str, text: &str) -> i32 {
-    assert_fires_with(&[&url(instance)], rule, text)
+    assert_fires_with(&[&url_arg(instance)], rule, text)
 }
 
 /// Waits until no rule fires.
 #[track_caller]
 fn assert_healthy(instance: &RunningServer) {
     let healthy = || {
-        Some(analyze(&[&url(instance)])).filter(|(code, result)| *code == 0 && findings(result).count() == 0)
+        Some(analyze(&[&url_arg(instance)]))
+            .filter(|(code, result)| *code == 0 && findings(result).count() == 0)
     };
-    assert!(wait::try_until(wait::TIMEOUT, healthy).is_some(), "{:#}", analyze(&[&url(instance)]).1);
+    assert!(wait::try_until(wait::TIMEOUT, healthy).is_some(), "{:#}", analyze(&[&url_arg(instance)]).1);
 }
 
 /// Pipelines `command` `times` times, with `#` replaced by the iteration number.
-fn repeat(instance: &RunningServer, times: u32, command: &str) {
+fn run_repeatedly(instance: &RunningServer, times: u32, command: &str) {
     let mut commands = redis::pipe();
     for number in 0..times {
         commands

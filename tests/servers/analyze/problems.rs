@@ -3,8 +3,10 @@
 use std::io::Write;
 use std::net::TcpStream;
 
-use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for};
-use crate::support::fleet::{cluster_nodes, join, replicated, sentinels, wait_for_cluster, wait_for_replica};
+use super::{assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for};
+use crate::support::fleet::{
+    cluster_nodes, join_into_cluster, replicated, sentinels, wait_for_cluster, wait_for_replica,
+};
 use crate::support::port::Port;
 use crate::support::servers::{Servers, in_parallel};
 use crate::support::tls::Certificates;
@@ -59,7 +61,7 @@ fn a_full_disk_stops_the_append_only_file() {
 fn full_busy_and_loading_servers_are_reported() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let node = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
-        let connect = || TcpStream::connect(node.socket()).unwrap();
+        let connect = || TcpStream::connect(node.socket_addr()).unwrap();
         let mut clients: Vec<_> = (0..17).map(|_| connect()).collect();
         assert_fires(&node, "clients-near-limit", "of 20");
         clients.extend((0..10).map(|_| connect()));
@@ -70,7 +72,7 @@ fn full_busy_and_loading_servers_are_reported() {
         run(&node, "SCRIPT KILL");
         assert_healthy(&node);
         // While it loads an RDB file, a server only handles clients after every 2 MB that it reads.
-        repeat(&node, 40, "SETRANGE # 2100000 x");
+        run_repeatedly(&node, 40, "SETRANGE # 2100000 x");
         run(&node, "SAVE");
         let lines = [format!("dir {}", node.dir().display()), "key-load-delay 500000".to_owned()];
         assert_fires(
@@ -87,7 +89,9 @@ fn replica_and_sentinel_failures_are_reported() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut replica_set = replicated(server, 1, &[]);
         let mut sentinel_nodes = sentinels(server, &replica_set, "shop", 2, 2);
-        [&replica_set.primary, &replica_set.replicas[0], &sentinel_nodes[0]].into_iter().for_each(assert_healthy);
+        [&replica_set.primary, &replica_set.replicas[0], &sentinel_nodes[0]]
+            .into_iter()
+            .for_each(assert_healthy);
         sentinel_nodes.pop();
         replica_set.replicas[0].signal("STOP");
         assert_eq!(assert_fires(&sentinel_nodes[0], "no-quorum", "`shop`"), 1);
@@ -105,10 +109,10 @@ fn a_cluster_loses_a_replica_and_a_shard() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut nodes =
             cluster_nodes(server, 4, &["repl-diskless-sync-delay 0", "cluster-node-timeout 2000"]);
-        join(&nodes[..3]);
+        join_into_cluster(&nodes[..3]);
         run(&nodes[3], &format!("CLUSTER MEET 127.0.0.1 {}", nodes[0].port()));
         wait_for_cluster(&nodes);
-        run(&nodes[3], &format!("CLUSTER REPLICATE {}", nodes[0].text(&["CLUSTER", "MYID"])));
+        run(&nodes[3], &format!("CLUSTER REPLICATE {}", nodes[0].command_text(&["CLUSTER", "MYID"])));
         wait_for_replica(&nodes[3]);
         assert_healthy(&nodes[0]);
         nodes.truncate(2);
@@ -128,8 +132,8 @@ fn a_certificate_expires_in_two_days() {
         files.cert(),
         files.key()
     );
-    let node = launch.line(lines).tls(files.anonymous()).start();
-    let url = format!("--url=rediss://{}", node.socket());
+    let node = launch.line(lines).tls(files.client_without_cert()).start();
+    let url = format!("--url=rediss://{}", node.socket_addr());
     assert_eq!(assert_fires_with(&[&url, "--cacert", &files.ca_cert()], "certificate-expiring", "renew"), 1);
 }
 

@@ -5,11 +5,13 @@ use std::net::TcpStream;
 
 use cachewright::analyze::{MeasuredNode, analyze};
 use cachewright::diagnostic::Suggestion;
-use cachewright::live::{NodeState, Route};
+use cachewright::live::{ConnectionDetails, NodeState};
 use cachewright::spec::Date;
 
-use super::metrics::reading;
-use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for, under_load, url};
+use super::metrics::take_reading;
+use super::{
+    assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load, url_arg,
+};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers, in_parallel};
 
@@ -18,8 +20,8 @@ use crate::support::servers::{Engine, Servers, in_parallel};
 fn eviction_is_only_recommended_for_a_declared_cache() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let node = server.launch().start();
-        repeat(&node, 2000, "SETRANGE # 2000 x");
-        let used: u64 = node.info("used_memory").unwrap().parse().unwrap();
+        run_repeatedly(&node, 2000, "SETRANGE # 2000 x");
+        let used: u64 = node.info_field("used_memory").unwrap().parse().unwrap();
         run(&node, &format!("CONFIG SET maxmemory {}", used + used / 8));
         assert_eq!(
             assert_fires(&node, "cannot-evict", "raise the limit if the hosts have the memory: `maxmemory "),
@@ -33,7 +35,7 @@ fn eviction_is_only_recommended_for_a_declared_cache() {
         );
         run(&node, "CONFIG SET maxmemory-policy allkeys-lru");
         assert_fires(&node, "keys-without-ttl", "100%");
-        repeat(&node, 2000, "EXPIRE # 1000");
+        run_repeatedly(&node, 2000, "EXPIRE # 1000");
         assert_healthy(&node);
     });
 }
@@ -45,13 +47,13 @@ fn samples_find_big_hot_and_outgrown_keys() {
         let lines = ["maxmemory-policy allkeys-lfu", "lfu-log-factor 0", "hash-max-ziplist-entries 32"];
         let node = server.launch().lines(lines).start();
         let fields = |count| (0..count).map(|field| format!("f{field} 1")).collect::<Vec<_>>().join(" ");
-        repeat(&node, 50, &format!("HSET h# {}", fields(30)));
+        run_repeatedly(&node, 50, &format!("HSET h# {}", fields(30)));
         assert_healthy(&node);
-        repeat(&node, 20, &format!("HSET h# {}", fields(40)));
+        run_repeatedly(&node, 20, &format!("HSET h# {}", fields(40)));
         assert_fires(&node, "outgrown-encoding", "-entries 64`");
         run(&node, "SETRANGE report 2000000 x");
         assert_fires(&node, "big-keys", "`report`");
-        repeat(&node, 200, "HGET h7 f1");
+        run_repeatedly(&node, 200, "HGET h7 f1");
         assert_fires(&node, "hot-keys", "`h7`");
         let slow = "for i = 1, 2e7 do end";
         for _ in 0..5 {
@@ -67,10 +69,10 @@ fn connection_churn_and_hot_keys_are_reported_under_load() {
     let server = Servers::get(Engine::Redis, "8.6");
     let node = server.launch().start();
     under_load(
-        || repeat(&node, 5, "INCR visits"),
+        || run_repeatedly(&node, 5, "INCR visits"),
         || {
             assert_fires(&node, "connection-churn", "pool");
-            assert_fires_with(&[&url(&node), "--hot-keys"], "hot-keys", "`visits`");
+            assert_fires_with(&[&url_arg(&node), "--hot-keys"], "hot-keys", "`visits`");
         },
     );
 }
@@ -93,16 +95,21 @@ fn memory_is_unused_after_a_week() {
     let server = Servers::get(Engine::Redis, "7.0");
     let node = server.launch().line("maxmemory 4gb").start();
     assert_healthy(&node);
-    let (server, mut last) = reading(&node);
+    let (server, mut last) = take_reading(&node);
     let NodeState::Server(state) = &mut last.state else { panic!("{last:?}") };
     *state.info.get_mut("uptime_in_days").unwrap() = "7".to_owned();
     let nodes = [MeasuredNode {
-        group: String::new(),
+        group_name: String::new(),
         name: String::new(),
-        declared: None,
-        route: Route { address: server.address, via: None, login: None, tls_options: Vec::new() },
-        first: last.clone(),
-        last,
+        spec_node: None,
+        connection: ConnectionDetails {
+            address: server.address,
+            address_override: None,
+            login: None,
+            tls_cli_args: Vec::new(),
+        },
+        first_reading: last.clone(),
+        last_reading: last,
         now: time::OffsetDateTime::UNIX_EPOCH,
         samples: Ok(Vec::new()),
         hot_keys: Ok(Vec::new()),
@@ -115,7 +122,7 @@ fn memory_is_unused_after_a_week() {
 
 /// Sends `command` to memcached `times` times, with `#` replaced by the iteration number.
 fn send(node: &RunningServer, times: u32, command: &str) {
-    let mut stream = TcpStream::connect(node.socket()).unwrap();
+    let mut stream = TcpStream::connect(node.socket_addr()).unwrap();
     let all: String = (0..times).map(|number| command.replace('#', &number.to_string())).collect();
     stream.write_all((all + "quit\r\n").as_bytes()).unwrap();
     stream.read_to_end(&mut Vec::new()).unwrap();
@@ -130,7 +137,7 @@ fn wasted_slabs_and_unread_evictions_are_reported() {
         send(&node, 3, &set(800));
         send(&node, 4, "get 800-#\r\n");
         assert_healthy(&node);
-        assert_eq!(super::analyze(&[&url(&node)]).1["metrics"]["hitRate"], 75);
+        assert_eq!(super::analyze(&[&url_arg(&node)]).1["metrics"]["hitRate"], 75);
         send(&node, 15_000, &set(800));
         assert_fires(&node, "wasted-slabs", "`-f 1.15`");
         assert_fires(&node, "evicted-unread", "`-m 24`");

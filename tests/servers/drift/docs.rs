@@ -7,7 +7,7 @@ use crate::support::port::Port;
 use crate::support::servers::Servers;
 
 /// The lines of a block in docs/drift.md.
-fn block(name: &str) -> Vec<String> {
+fn documented_lines(name: &str) -> Vec<String> {
     let path = crate::support::files::repo_path("docs/drift.md");
     let page = std::fs::read_to_string(path).unwrap();
     let (_, rest) = page.split_once(&format!("<!-- {name} -->\n```text\n")).unwrap();
@@ -20,31 +20,31 @@ fn requests() -> Vec<Request> {
     let name = || "NAME".to_owned();
     let all = vec![
         Request::Info,
-        Request::Settings,
-        Request::Setting("NAME"),
-        Request::Users,
+        Request::ConfigGetAll,
+        Request::ConfigGet("NAME"),
+        Request::AclList,
         Request::ClusterNodes,
         Request::ClusterInfo,
-        Request::Masters,
+        Request::SentinelMasters,
         Request::ReplicasOf(name()),
         Request::SentinelsOf(name()),
-        Request::Quorum(name()),
-        Request::SentinelSettings,
+        Request::CheckQuorum(name()),
+        Request::SentinelConfigGetAll,
     ];
     for request in &all {
         match request {
             Request::Info
-            | Request::Settings
-            | Request::Setting(_)
-            | Request::Users
+            | Request::ConfigGetAll
+            | Request::ConfigGet(_)
+            | Request::AclList
             | Request::ClusterNodes
             | Request::ClusterInfo
-            | Request::Masters
+            | Request::SentinelMasters
             | Request::ReplicasOf(_)
             | Request::SentinelsOf(_)
-            | Request::Quorum(_)
-            | Request::SentinelSettings => {}
-            Request::Statistics | Request::HelloSubscribers => {
+            | Request::CheckQuorum(_)
+            | Request::SentinelConfigGetAll => {}
+            Request::InfoAll | Request::HelloSubscribers => {
                 panic!("only `analyze` and `import` ask {request:?}")
             }
         }
@@ -67,13 +67,13 @@ fn send_server_requests(connection: &mut redis::Connection) -> redis::RedisResul
 #[test]
 fn the_page_lists_every_command_that_is_sent() {
     let sent: Vec<String> = requests().iter().map(|request| request.args().join(" ")).collect();
-    assert_eq!(block("commands"), sent);
+    assert_eq!(documented_lines("commands"), sent);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_permissions_on_the_page_are_sufficient_and_necessary() {
-    let rules = block("rights").join(" ");
+    let rules = documented_lines("rights").join(" ");
     let rules: Vec<&str> = rules.split_whitespace().collect();
     for server in Servers::redis_and_valkey() {
         let instance = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();

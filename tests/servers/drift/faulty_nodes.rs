@@ -21,7 +21,7 @@ const SHORT_TIMEOUTS: Timeouts =
 const LONG_TIMEOUTS: Timeouts =
     Timeouts { connect: Duration::from_secs(20), reply: Duration::from_secs(20), retries: 1 };
 
-fn server_at(port: u16) -> ConnectOptions {
+fn connect_options_for_port(port: u16) -> ConnectOptions {
     ConnectOptions::new(&format!("127.0.0.1:{port}").parse().unwrap())
 }
 
@@ -30,12 +30,12 @@ fn observe(server: &ConnectOptions, timeouts: Timeouts) -> Result<ServerState, E
     runtime.block_on(live::observe_server(server, &[], false, timeouts))
 }
 
-fn error(port: u16) -> Error {
+fn observe_error(port: u16) -> Error {
     error_with_timeouts(port, LONG_TIMEOUTS)
 }
 
 fn error_with_timeouts(port: u16, timeouts: Timeouts) -> Error {
-    observe(&server_at(port), timeouts).map(|state| state.identity).unwrap_err()
+    observe(&connect_options_for_port(port), timeouts).map(|state| state.identity).unwrap_err()
 }
 
 /// A fake server that handles each connection with a function.
@@ -58,7 +58,7 @@ fn read_request(stream: &mut TcpStream) {
 #[test]
 fn errors_are_distinguished() {
     let unused = Port::reserve();
-    assert!(matches!(error(unused.number()), Error::NoConnection(_)));
+    assert!(matches!(observe_error(unused.number()), Error::NoConnection(_)));
 
     let held = std::sync::Mutex::new(Vec::new());
     let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
@@ -76,33 +76,33 @@ fn errors_are_distinguished() {
     ));
 
     let closing = fake_server(|stream| drop(stream.shutdown(Shutdown::Both)));
-    assert!(matches!(error(closing), Error::ConnectionLost(_)), "{:?}", error(closing));
+    assert!(matches!(observe_error(closing), Error::ConnectionLost(_)), "{:?}", observe_error(closing));
 
     let halfway = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"$1000\r\nredis_version:7.0.15\r\n");
     });
-    assert!(matches!(error(halfway), Error::ConnectionLost(_)), "{:?}", error(halfway));
+    assert!(matches!(observe_error(halfway), Error::ConnectionLost(_)), "{:?}", observe_error(halfway));
 
     let web = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\nConnection: keep-alive\r\n\r\n<html>");
         std::thread::sleep(Duration::from_secs(1));
     });
-    assert_eq!(error(web), Error::UnknownServer("it says `HTTP/1.1 400 Bad Request`".to_owned()));
+    assert_eq!(observe_error(web), Error::UnknownServer("it says `HTTP/1.1 400 Bad Request`".to_owned()));
 
     // A server at `maxclients` sends this error on connect, and closes the connection.
     let full = fake_server(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
-    assert!(matches!(error(full), Error::ConnectionRejected(_)), "{:?}", error(full));
+    assert!(matches!(observe_error(full), Error::ConnectionRejected(_)), "{:?}", observe_error(full));
 
     let endless = fake_server(|mut stream| {
         let _ = stream.write_all(b"$1000000000\r\n");
         while stream.write_all(&[0; 1 << 14]).is_ok() {}
     });
-    assert_eq!(error(endless), Error::UnknownServer("it answers with more than 32 MB".to_owned()));
+    assert_eq!(observe_error(endless), Error::UnknownServer("it answers with more than 32 MB".to_owned()));
 
     let deep = fake_server(|mut stream| drop(stream.write_all("*1\r\n".repeat(10_000).as_bytes())));
-    assert_eq!(error(deep), Error::UnknownServer("it says `*1`".to_owned()));
+    assert_eq!(observe_error(deep), Error::UnknownServer("it says `*1`".to_owned()));
 
     for (reply, expected) in [
         ("-LOADING Redis is loading the dataset in memory\r\n", "occupied"),
@@ -119,7 +119,7 @@ fn errors_are_distinguished() {
             let _ = stream.write_all(reply.repeat(10).as_bytes());
             std::thread::sleep(Duration::from_millis(100));
         });
-        assert_eq!(error(port).kind().name(), expected, "{reply}");
+        assert_eq!(observe_error(port).kind().name(), expected, "{reply}");
     }
 }
 
@@ -129,17 +129,18 @@ fn errors_of_real_servers() {
     for server in Servers::redis_and_valkey() {
         // A server that requires authentication.
         let locked = server.launch().line("requirepass right").login(None, "right").start();
-        assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
+        assert_eq!(observe_error(locked.port()), Error::NoAuth, "{server}");
         let password = |text: &str| Some(Credentials { user: None, password: Sensitive(text.into()) });
-        let wrong = ConnectOptions { login: password("wrong"), ..server_at(locked.port()) };
+        let wrong = ConnectOptions { login: password("wrong"), ..connect_options_for_port(locked.port()) };
         let reported = observe(&wrong, LONG_TIMEOUTS).map(|state| state.identity);
-        assert!(matches!(reported, Err(Error::WrongLogin(_))), "{server}: {reported:?}");
-        let right = ConnectOptions { login: password("right"), ..server_at(locked.port()) };
+        assert!(matches!(reported, Err(Error::WrongPass(_))), "{server}: {reported:?}");
+        let right = ConnectOptions { login: password("right"), ..connect_options_for_port(locked.port()) };
         assert!(observe(&right, LONG_TIMEOUTS).is_ok(), "{server}");
 
         // Sending a password to a server that requires none is not an error.
         let open = server.launch().line("lua-time-limit 100").start();
-        let unneeded_login = ConnectOptions { login: password("needless"), ..server_at(open.port()) };
+        let unneeded_login =
+            ConnectOptions { login: password("needless"), ..connect_options_for_port(open.port()) };
         let state = observe(&unneeded_login, LONG_TIMEOUTS);
         assert!(state.is_ok(), "{server}: {state:?}");
 
@@ -153,7 +154,7 @@ fn errors_of_real_servers() {
             "the script is known to be slow",
             || matches!(open.try_command(&["PING"]), Err(error) if error.to_string().contains("BUSY") || error.to_string().contains("busy")),
         );
-        assert_eq!(error(open.port()).kind().name(), "occupied", "{server}");
+        assert_eq!(observe_error(open.port()).kind().name(), "occupied", "{server}");
         open.command(&["SCRIPT", "KILL"]);
         assert!(endless.join().unwrap().is_err());
 
@@ -164,17 +165,17 @@ fn errors_of_real_servers() {
 
         // If `CONFIG` is renamed, the settings can only be read when `renamed_commands` has the new name.
         let renamed = server.launch().line("rename-command CONFIG hidden").start();
-        let state = observe(&server_at(renamed.port()), LONG_TIMEOUTS).unwrap();
+        let state = observe(&connect_options_for_port(renamed.port()), LONG_TIMEOUTS).unwrap();
         assert!(state.settings.is_err(), "{server}");
         let with_name = ConnectOptions {
             renamed_commands: [("config".to_owned(), "hidden".to_owned())].into(),
-            ..server_at(renamed.port())
+            ..connect_options_for_port(renamed.port())
         };
         assert!(observe(&with_name, LONG_TIMEOUTS).unwrap().settings.is_ok(), "{server}");
     }
     for server in Servers::by_engine(Engine::Memcached) {
         let memcached = server.launch().start();
-        assert_eq!(error(memcached.port()).kind().name(), "unknown-server", "{server}");
+        assert_eq!(observe_error(memcached.port()).kind().name(), "unknown-server", "{server}");
     }
 }
 
@@ -193,7 +194,7 @@ fn timeouts_run_in_parallel() {
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
     let started = Instant::now();
     let reported =
-        differences(&fleet, &DriftOptions { via, limits: SHORT_TIMEOUTS, ..DriftOptions::default() });
+        differences(&fleet, &DriftOptions { via, timeouts: SHORT_TIMEOUTS, ..DriftOptions::default() });
     assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count(), nodes);
     assert!(started.elapsed() < SHORT_TIMEOUTS.reply * 20, "{:?}", started.elapsed());
 }

@@ -2,27 +2,27 @@
 
 use std::process::Command;
 
-use crate::support::cli::{cachewright, combined};
+use crate::support::cli::{cachewright, stdout_and_stderr};
+use crate::support::local_fleet::LocalFleet;
 use crate::support::servers::Server;
-use crate::support::site::Site;
 use crate::support::tools::tool;
 
 /// The file name of the layer that extends a local fleet's spec and gives every node a data directory.
-pub(crate) const SPEC: &str = "on-this-machine.toml";
+pub(crate) const SPEC_FILE_NAME: &str = "on-this-machine.toml";
 
 /// The variables with passwords in the specs of these tests.
-const VARIABLES: [&str; 10] =
+const PASSWORD_ENV_VARS: [&str; 10] =
     ["P", "M", "ADMIN", "OLD", "NEW", "S", "REPLICA", "SENTINEL", "WATCH", "OBSERVER"];
 
 /// The commands that `drift` suggests for a fleet, as shell lines.
-pub(crate) fn suggested(fleet: &Site, args: &[&str]) -> Vec<String> {
+pub(crate) fn suggested(fleet: &LocalFleet, args: &[&str]) -> Vec<String> {
     let report = report(fleet, args);
-    commands(&report).unwrap_or_else(|| panic!("{report}"))
+    commands_in_report(&report).unwrap_or_else(|| panic!("{report}"))
 }
 
 /// The shell lines of each risky fix: the command that lists the affected clients, then the commands that apply the
 /// fix.
-pub(crate) fn after_check(fleet: &Site, args: &[&str]) -> Vec<String> {
+pub(crate) fn risky_commands(fleet: &LocalFleet, args: &[&str]) -> Vec<String> {
     let report = report(fleet, args);
     let texts = fixes(&report, "by-hand").unwrap_or_else(|| panic!("{report}"));
     let parts = texts.iter().filter_map(|text| text.split_once("\nthen run:\n"));
@@ -30,14 +30,14 @@ pub(crate) fn after_check(fleet: &Site, args: &[&str]) -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
-fn report(fleet: &Site, args: &[&str]) -> String {
+fn report(fleet: &LocalFleet, args: &[&str]) -> String {
     let mut cli = with_passwords(cachewright());
-    cli.arg("drift").arg(fleet.root().join(SPEC)).args(["--format", "json"]).args(args);
+    cli.arg("drift").arg(fleet.root().join(SPEC_FILE_NAME)).args(["--format", "json"]).args(args);
     String::from_utf8(cli.output().unwrap().stdout).unwrap()
 }
 
 /// Extracts the suggested commands from a JSON report.
-pub(crate) fn commands(report: &str) -> Option<Vec<String>> {
+pub(crate) fn commands_in_report(report: &str) -> Option<Vec<String>> {
     fixes(report, "command")
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn run(server: &Server, lines: &str) {
     let path = format!("{programs}:{}:/usr/bin:/bin", dir.path().display());
     let mut shell = with_passwords(Command::new("sh"));
     let output = shell.arg("-c").arg(lines).env("PATH", path).output().unwrap();
-    let printed = combined(&output);
+    let printed = stdout_and_stderr(&output);
     assert!(output.status.success(), "{server}: {lines}: {printed}");
     assert!(
         !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| printed.contains(word)),
@@ -69,6 +69,6 @@ pub(crate) fn run(server: &Server, lines: &str) {
 
 fn with_passwords(mut command: Command) -> Command {
     command.env_remove("REDISCLI_AUTH");
-    command.envs(VARIABLES.map(|name| (name, format!("secret-of-env:{name}"))));
+    command.envs(PASSWORD_ENV_VARS.map(|name| (name, format!("secret-of-env:{name}"))));
     command
 }

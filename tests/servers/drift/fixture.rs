@@ -11,9 +11,9 @@ use cachewright::servers::text::acl::Sensitive;
 use time::OffsetDateTime;
 
 use super::fixes;
+use crate::support::local_fleet::LocalFleet;
 use crate::support::passwords::Passwords;
 use crate::support::servers::{Server, Version};
-use crate::support::site::Site;
 use crate::support::spec_files::SpecFiles;
 
 /// The `version` and `build` lines of a deployment's table that describe an installed server binary.
@@ -24,14 +24,14 @@ pub(crate) fn version_and_build(server: &Server) -> String {
 }
 
 /// Renders a spec for servers of this machine.
-pub(crate) fn render(spec: &str) -> Site {
+pub(crate) fn render(spec: &str) -> LocalFleet {
     let path = Path::new("/drift/spec.toml");
-    let spec_files = SpecFiles::default().with(path, spec.to_owned());
-    match Site::render(&spec_files, path, Some(Passwords::default())) {
+    let spec_files = SpecFiles::default().with_file(path, spec.to_owned());
+    match LocalFleet::render(&spec_files, path, Some(Passwords::default())) {
         Ok(fleet) => {
             // For tests that run the CLI.
             std::fs::write(fleet.root().join("spec.toml"), spec).unwrap();
-            std::fs::write(fleet.root().join(fixes::SPEC), &fleet.layer).unwrap();
+            std::fs::write(fleet.root().join(fixes::SPEC_FILE_NAME), &fleet.data_dir_layer).unwrap();
             fleet
         }
         Err(reason) => panic!("{reason}\n{spec}"),
@@ -46,17 +46,20 @@ pub(crate) struct DriftOptions {
     pub(crate) without_napi_ids: bool,
     pub(crate) tls: TlsSettings,
     pub(crate) now: Option<OffsetDateTime>,
-    pub(crate) limits: Timeouts,
+    pub(crate) timeouts: Timeouts,
 }
 
 /// The drift of every checked node, by node name.
-pub(crate) fn drift(fleet: &Site, options: &DriftOptions) -> BTreeMap<String, Result<Vec<Change>, String>> {
-    drift_with(fleet, options, None)
+pub(crate) fn drift(
+    fleet: &LocalFleet,
+    options: &DriftOptions,
+) -> BTreeMap<String, Result<Vec<Change>, String>> {
+    drift_with_host_files(fleet, options, None)
 }
 
 /// Like [`drift`], with copies of the hosts' files.
-pub(crate) fn drift_with(
-    fleet: &Site,
+pub(crate) fn drift_with_host_files(
+    fleet: &LocalFleet,
     options: &DriftOptions,
     copies: Option<HostFileReader<'_>>,
 ) -> BTreeMap<String, Result<Vec<Change>, String>> {
@@ -69,18 +72,21 @@ pub(crate) fn drift_with(
     let access = FleetAccess {
         login,
         tls: options.tls.clone(),
-        tls_options: Vec::new(),
-        via: options.via.clone(),
+        tls_cli_args: Vec::new(),
+        address_overrides: options.via.clone(),
         without_napi_ids: options.without_napi_ids,
         secrets: &secrets,
-        read: &|path: &Path| std::fs::read(path).ok(),
-        timeouts: options.limits,
+        read_file: &|path: &Path| std::fs::read(path).ok(),
+        timeouts: options.timeouts,
         concurrency: 16,
     };
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(&fleet.model).collect();
     let observed = live::observe(&fleet.model, &nodes, &access, || ());
-    let context =
-        DriftContext { secrets: &secrets, copies, now: options.now.unwrap_or_else(OffsetDateTime::now_utc) };
+    let context = DriftContext {
+        secrets: &secrets,
+        host_files: copies,
+        now: options.now.unwrap_or_else(OffsetDateTime::now_utc),
+    };
     let reports = change::compare(&fleet.model, &observed, &context);
     reports
         .into_iter()
@@ -89,7 +95,7 @@ pub(crate) fn drift_with(
 }
 
 /// Every difference and error as a line, `NODE: WHAT`.
-pub(crate) fn differences(fleet: &Site, options: &DriftOptions) -> Vec<String> {
+pub(crate) fn differences(fleet: &LocalFleet, options: &DriftOptions) -> Vec<String> {
     let mut lines = Vec::new();
     for (node, outcome) in drift(fleet, options) {
         match outcome {
@@ -110,7 +116,7 @@ pub(crate) fn differences(fleet: &Site, options: &DriftOptions) -> Vec<String> {
 }
 
 /// A spec with the standalone node `one/a`. `extra` continues the table of its deployment.
-pub(crate) fn standalone(server: &Server, port: u16, extra: &str) -> String {
+pub(crate) fn standalone_spec(server: &Server, port: u16, extra: &str) -> String {
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [{}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}{extra}",

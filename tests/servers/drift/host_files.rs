@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use cachewright::change::{Change, ChangeClass, DriftSource, Subject};
 use cachewright::model::NodeId;
 
-use super::fixture::{DriftOptions, drift_with, render, version_and_build};
+use super::fixture::{DriftOptions, drift_with_host_files, render, version_and_build};
 use crate::support::files::sha256;
+use crate::support::local_fleet::{LocalFleet, text_setting};
 use crate::support::port::Port;
 use crate::support::servers::{Server, Servers};
-use crate::support::site::{Site, text_setting};
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
@@ -25,7 +25,7 @@ fn spec(server: &Server, port: u16) -> String {
 }
 
 /// The text of a working file that `start.sh` creates from a rendered one.
-fn working(rendered: &str) -> String {
+fn working_file_text(rendered: &str) -> String {
     let sum = sha256(rendered);
     format!("# Working file, made by start.sh of the SHA-256 {sum}\n{rendered}")
 }
@@ -33,8 +33,8 @@ fn working(rendered: &str) -> String {
 /// The reported settings: name, class and state of the files.
 fn settings(outcome: &[Change]) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
     let summarize = |change: &Change| match &change.subject {
-        Subject::Setting(name) => (name.clone(), change.class, change.source),
-        other => (other.to_string(), change.class, change.source),
+        Subject::Setting(name) => (name.clone(), change.class, change.drift_source),
+        other => (other.to_string(), change.class, change.drift_source),
     };
     outcome.iter().map(summarize).collect()
 }
@@ -45,7 +45,7 @@ struct Host {
 }
 
 impl Host {
-    fn new(fleet: &Site) -> Self {
+    fn new(fleet: &LocalFleet) -> Self {
         let deployment = &fleet.model.deployments[0];
         let node = &deployment.nodes[0];
         let NodeId(id) = &node.id;
@@ -53,14 +53,14 @@ impl Host {
         let artifact = fleet.artifact("one", id, &file);
         let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
         let path = PathBuf::from(text_setting(deployment, node, "dir").unwrap()).join(&file);
-        std::fs::write(&path, working(&text)).unwrap();
+        std::fs::write(&path, working_file_text(&text)).unwrap();
         Host {
             rendered: (format!("{}/{id}/{file}", deployment.service.install_dir), text),
             working: (path.to_string_lossy().into_owned(), path),
         }
     }
 
-    fn copy(&self, host: &str, path: &str) -> Option<Vec<u8>> {
+    fn read_file(&self, host: &str, path: &str) -> Option<Vec<u8>> {
         assert_eq!(host, "a");
         if path == self.rendered.0 {
             return Some(self.rendered.1.clone().into_bytes());
@@ -68,9 +68,9 @@ impl Host {
         (path == self.working.0).then(|| std::fs::read(&self.working.1).unwrap())
     }
 
-    fn drift(&self, fleet: &Site) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
-        let copies = |host: &str, path: &str| self.copy(host, path);
-        let mut outcome = drift_with(fleet, &DriftOptions::default(), Some(&copies));
+    fn drift(&self, fleet: &LocalFleet) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
+        let copies = |host: &str, path: &str| self.read_file(host, path);
+        let mut outcome = drift_with_host_files(fleet, &DriftOptions::default(), Some(&copies));
         settings(&outcome.remove("one/a").unwrap().unwrap())
     }
 }
@@ -83,7 +83,7 @@ fn the_state_of_files_is_reported() {
         let fleet = render(&spec(server, port.number()));
         let mut host = Host::new(&fleet);
         let node = &fleet.model.deployments[0].nodes[0];
-        let instance = server.launch().file(&host.working.1).at(fleet.socket(node)).start();
+        let instance = server.launch().file(&host.working.1).listening_at(fleet.socket_addr(node)).start();
         assert_eq!(host.drift(&fleet), [], "{server}, fresh");
 
         let expected = |class, source| vec![("maxmemory".to_owned(), class, Some(source))];
@@ -104,7 +104,7 @@ fn the_state_of_files_is_reported() {
         let old = new.replace("maxmemory 1gb", "maxmemory 512mb");
         assert_ne!(new, old);
         host.rendered.1 = old.clone();
-        std::fs::write(&host.working.1, working(&old)).unwrap();
+        std::fs::write(&host.working.1, working_file_text(&old)).unwrap();
         assert_eq!(
             host.drift(&fleet),
             expected(ChangeClass::AtRestart, DriftSource::NotRolledOut),
@@ -121,8 +121,10 @@ fn the_state_of_files_is_reported() {
         // Only one of the two files was copied.
         instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
         for path in [&host.rendered.0, &host.working.0] {
-            let copies = |host_name: &str, asked: &str| host.copy(host_name, asked).filter(|_| asked == path);
-            let outcome = drift_with(&fleet, &DriftOptions::default(), Some(&copies)).remove("one/a");
+            let copies =
+                |host_name: &str, asked: &str| host.read_file(host_name, asked).filter(|_| asked == path);
+            let outcome =
+                drift_with_host_files(&fleet, &DriftOptions::default(), Some(&copies)).remove("one/a");
             let reported = settings(&outcome.unwrap().unwrap());
             assert!(
                 reported.contains(&("files".to_owned(), ChangeClass::Unreadable, None)),
@@ -131,7 +133,7 @@ fn the_state_of_files_is_reported() {
         }
         // Nothing was copied.
         let nothing = |_: &str, _: &str| None;
-        let outcome = drift_with(&fleet, &DriftOptions::default(), Some(&nothing));
+        let outcome = drift_with_host_files(&fleet, &DriftOptions::default(), Some(&nothing));
         let reported: BTreeMap<String, Vec<_>> =
             outcome.into_iter().map(|(node, list)| (node, settings(&list.unwrap()))).collect();
         assert_eq!(reported["one/a"], [("files".to_owned(), ChangeClass::Unreadable, None)], "{server}");

@@ -6,10 +6,10 @@ use cachewright::servers::catalog::memcached::{StatFormat, options};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render};
+use crate::support::local_fleet::LocalFleet;
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::site::Site;
 use crate::support::wait;
 
 /// The `config` tables to test, each on its own server.
@@ -22,7 +22,7 @@ const CONFIGS: [&str; 6] = [
     "D = \":\"\n",
 ];
 
-pub(crate) fn start(server: &'static Server, config: &str) -> (Site, RunningServer, Port) {
+pub(crate) fn start(server: &'static Server, config: &str) -> (LocalFleet, RunningServer, Port) {
     let port = Port::reserve();
     let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
@@ -34,7 +34,7 @@ pub(crate) fn start(server: &'static Server, config: &str) -> (Site, RunningServ
     let arguments: Vec<String> =
         String::from_utf8(arguments.to_vec()).unwrap().lines().map(str::to_owned).collect();
     let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-    let instance = server.launch().only_args(arguments).at(socket_addr).start();
+    let instance = server.launch().only_args(arguments).listening_at(socket_addr).start();
     (fleet, instance, port)
 }
 
@@ -99,7 +99,7 @@ fn every_changed_setting_is_reported_alone() {
         let (fleet, instance, _port) = start(server, "");
         let (mut tried, mut refused) = (0, Vec::new());
         for (change, option, revert) in changes(server) {
-            let reply = instance.memcached(&change).concat();
+            let reply = instance.memcached_command(&change).concat();
             if reply.contains("ERROR") {
                 refused.push(format!("{change} ({reply})"));
                 continue;
@@ -118,7 +118,7 @@ fn every_changed_setting_is_reported_alone() {
                 // No command is suggested for `memory-limit`, because lowering it could evict items.
                 _ => {
                     assert_eq!(option, "memory-limit", "{server}: nothing is suggested");
-                    instance.memcached(&revert);
+                    instance.memcached_command(&revert);
                 }
             }
             assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
@@ -142,10 +142,10 @@ fn declared_settings_can_be_changed() {
             ("lru temp_ttl -1", " changed temporary_ttl: 30 -> off", "lru temp_ttl 30"),
             ("lru tune 24 40 0.2 2.0", " changed hot_lru_pct: 25 -> 24", "lru tune 25 40 0.2 2.0"),
         ] {
-            instance.memcached(change);
+            instance.memcached_command(change);
             let reported = differences(&fleet, &without_napi_ids());
             assert!(reported.len() == 1 && reported[0].contains(wanted), "{server}: {change}: {reported:?}");
-            instance.memcached(revert);
+            instance.memcached_command(revert);
             assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
         }
     }
@@ -163,7 +163,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
             ["-l", "127.0.0.1", "-U", "0", "-N", "2", "-p"].map(str::to_owned).into();
         lines.push(port.number().to_string());
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let instance = server.launch().only_args(lines).at(socket_addr).start();
+        let instance = server.launch().only_args(lines).listening_at(socket_addr).start();
         let reported = differences(&fleet, &DriftOptions::default());
         let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
         if old {
@@ -171,7 +171,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
                 reported.len() == 1 && reported[0].contains("--without-napi-ids"),
                 "{server}: {reported:?}"
             );
-            instance.memcached("cache_memlimit 100");
+            instance.memcached_command("cache_memlimit 100");
             let reported = differences(&fleet, &DriftOptions::default());
             assert!(
                 reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
@@ -183,7 +183,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
                 "{server}: {reported:?}"
             );
         }
-        assert_eq!(instance.memcached("version"), [format!("VERSION {}", server.version)]);
+        assert_eq!(instance.memcached_command("version"), [format!("VERSION {}", server.version)]);
     }
 }
 
@@ -199,7 +199,8 @@ fn a_memcached_with_logins_is_reported() {
         let mut arguments = ["-vv", "-l", "127.0.0.1", "-U", "0", "-Y"].map(str::to_owned).to_vec();
         arguments.extend([auth, "-p".to_owned(), port.number().to_string()]);
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let _instance = launch.only_args(arguments).at(socket_addr).ready_on_log("server listening").start();
+        let _instance =
+            launch.only_args(arguments).listening_at(socket_addr).ready_on_log("server listening").start();
         let reported = differences(&fleet, &without_napi_ids());
         assert!(reported.len() == 1 && reported[0].contains("it requires a login"), "{server}: {reported:?}");
     }

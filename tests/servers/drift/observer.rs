@@ -5,18 +5,18 @@ use cachewright::servers::text::acl::write_rule;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
-use super::sent_commands::{commands, recording_proxy};
+use super::sent_commands::{parse_commands, recording_proxy};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
+use crate::support::local_fleet::{LocalFleet, start_all};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
-use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
 /// The observer's ACL rules that grant a command, such as `+info`.
-fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
+fn observer_permissions(users: &[cachewright::model::User]) -> Vec<String> {
     let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
     let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
     let rules = rules.map(|rule| String::from_utf8_lossy(&rule).into_owned());
@@ -24,7 +24,7 @@ fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
 }
 
 /// Revokes each permission in turn, and checks that drift then fails to read something.
-fn assert_each_is_required(fleet: &Site, instance: &RunningServer, node: &str, permissions: &[String]) {
+fn assert_each_is_required(fleet: &LocalFleet, instance: &RunningServer, node: &str, permissions: &[String]) {
     let server = instance.server();
     let all: Vec<&str> = permissions.iter().map(String::as_str).collect();
     let set = |rules: &[&str]| {
@@ -46,7 +46,11 @@ fn assert_each_is_required(fleet: &Site, instance: &RunningServer, node: &str, p
     assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}");
 }
 
-fn start(server: &'static Server, engine: &str, extra_toml: &str) -> (Site, RunningServer, Port) {
+fn start_with_observer(
+    server: &'static Server,
+    engine: &str,
+    extra_toml: &str,
+) -> (LocalFleet, RunningServer, Port) {
     let port = Port::reserve();
     let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
@@ -67,13 +71,13 @@ fn the_observer_can_compare_a_server() {
         let engine = server.engine.name();
         let extra_toml =
             format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
-        let (fleet, instance, _port) = start(server, engine, &extra_toml);
+        let (fleet, instance, _port) = start_with_observer(server, engine, &extra_toml);
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
         // Run suggested commands as a user with enough permissions.
         instance.command(&["CONFIG", "SET", "hz", "20"]);
         fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
-        let permissions = permissions(&fleet.model.deployments[0].users);
+        let permissions = observer_permissions(&fleet.model.deployments[0].users);
         assert_each_is_required(&fleet, &instance, "one/a", &permissions);
         println!("{server}: {} rights, each needed", permissions.len());
     }
@@ -83,9 +87,10 @@ fn the_observer_can_compare_a_server() {
 #[ignore = "needs servers: run scripts/test"]
 fn an_open_server_stays_open_with_an_observer() {
     for server in Servers::redis_and_valkey() {
-        let (fleet, instance, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
+        let (fleet, instance, _port) =
+            start_with_observer(server, server.engine.name(), "topology = \"standalone\"\n");
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
-        let open = redis::Client::open(format!("redis://{}/", instance.socket())).unwrap();
+        let open = redis::Client::open(format!("redis://{}/", instance.socket_addr())).unwrap();
         redis::cmd("SET").arg("k").arg("v").query::<()>(&mut open.get_connection().unwrap()).unwrap();
     }
 }
@@ -113,7 +118,7 @@ fn the_observer_can_compare_a_cluster() {
         assert_eq!(code, Some(0), "{server}: {output}");
         wait::until("nothing differs", || differences(&fleet, &DriftOptions::default()).is_empty());
         let name = format!("one/{}", deployment.nodes[0].id);
-        let permissions = permissions(&deployment.users);
+        let permissions = observer_permissions(&deployment.users);
         assert_each_is_required(&fleet, &nodes[0], &name, &permissions);
         println!("{server}: {} rights in a cluster, each needed", permissions.len());
     }
@@ -153,7 +158,7 @@ fn the_observer_can_compare_sentinels() {
         sentinel.command(&["SENTINEL", "SET", "one", "parallel-syncs", "3"]);
         fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
-        let permissions = permissions(&set.users);
+        let permissions = observer_permissions(&set.users);
         assert_each_is_required(
             &fleet,
             &sentinel,
@@ -194,7 +199,7 @@ fn a_rejected_observer_is_not_replaced_by_the_admin() {
             reported.len() == 1 && reported[0].contains("it refuses the login: WRONGPASS"),
             "{server}: {reported:?}"
         );
-        let commands = commands(&recorded.lock().unwrap());
+        let commands = parse_commands(&recorded.lock().unwrap());
         let logins: Vec<&Vec<String>> = commands.iter().filter(|words| words[0] == "AUTH").collect();
         assert_eq!(logins, [&["AUTH", "cachewright", "secret-of-env:OBSERVER"]], "{server}");
     }

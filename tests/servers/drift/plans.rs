@@ -9,10 +9,10 @@ use cachewright::check::Checked;
 use cachewright::diagnostic::Diagnostics;
 use cachewright::model::{Model, Origin, Setting, SettingValue};
 use cachewright::render::{Artifact, RenderOptions, render_all};
-use cachewright::servers::catalog::{Directive, SettingOwner, Visibility, directives};
+use cachewright::servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
 use cachewright::servers::value::parse_config_get;
 
-use super::fixture::{DriftOptions, differences, render, standalone};
+use super::fixture::{DriftOptions, differences, render, standalone_spec};
 use super::mutate::candidates;
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
@@ -39,18 +39,18 @@ impl Spec {
     }
 
     /// The spec with these settings.
-    fn with(&self, settings: &[Setting]) -> Self {
+    fn with_settings(&self, settings: &[Setting]) -> Self {
         let mut model: Model = (*self.model).clone();
         let deployment = &mut model.deployments[0];
         for setting in settings {
             deployment.nodes[0].overrides.remove(&setting.name);
-            Arc::make_mut(&mut deployment.shared).set(setting.clone());
+            Arc::make_mut(&mut deployment.shared_settings).set(setting.clone());
         }
         Spec::new(model)
     }
 
     /// The changes from this spec to `new`, except those to rendered files and stored data.
-    fn changes(&self, new: &Spec) -> Vec<Change> {
+    fn changes_to(&self, new: &Spec) -> Vec<Change> {
         let [old, new] = [self, new].map(|spec| DiffSide { model: &spec.model, files: &spec.files });
         let nodes = diff(old, new).nodes.into_iter();
         let changes = nodes.flat_map(|node| node.changes);
@@ -61,15 +61,13 @@ impl Spec {
 }
 
 /// Runs the commands of a change on the server. Returns `None` if the change has no commands.
-fn run(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> {
+fn apply_live_change(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> {
     let commands = match &change.action {
-        Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) if !commands.is_empty() => {
-            commands
-        }
+        Some(Action::Commands(commands) | Action::Risky { commands, .. }) if !commands.is_empty() => commands,
         _ => return None,
     };
     Some(commands.iter().try_for_each(|command| {
-        let words: Vec<&str> = command.words.iter().map(String::as_str).collect();
+        let words: Vec<&str> = command.args.iter().map(String::as_str).collect();
         instance.try_command(&words).map(drop).map_err(|error| format!("{words:?}: {error}"))
     }))
 }
@@ -79,8 +77,11 @@ fn run(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> 
 fn diffs_are_correct() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let port = Port::reserve();
-        let mut fleet =
-            render(&standalone(server, port.number(), "config = { maxmemory = \"1gb\", maxclients = 500 }"));
+        let mut fleet = render(&standalone_spec(
+            server,
+            port.number(),
+            "config = { maxmemory = \"1gb\", maxclients = 500 }",
+        ));
         let node = &fleet.model.deployments[0].nodes[0];
         let instance = fleet.launch(server, &fleet.model.deployments[0], node).start();
         let old = Spec::new((*fleet.model).clone());
@@ -100,9 +101,9 @@ fn diffs_are_correct() {
         // All at once, in the order of the diff. A server that waits for replicas refuses writes, which counts as
         // drift.
         live.retain(|setting| setting.name != "min-replicas-to-write");
-        let new = old.with(&live);
-        for change in old.changes(&new) {
-            if let Some(Err(reason)) = run(&instance, &change) {
+        let new = old.with_settings(&live);
+        for change in old.changes_to(&new) {
+            if let Some(Err(reason)) = apply_live_change(&instance, &change) {
                 panic!("{server}, all at once: {reason}");
             }
         }
@@ -130,7 +131,10 @@ fn try_setting(
 ) -> Option<Result<Option<Setting>, String>> {
     let version = server.catalog_version();
     let facts = directive.at(version)?;
-    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
+    let shown = matches!(
+        facts.shown,
+        ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias | ConfigGetVisibility::ByExactName
+    );
     if !shown
         || directive.owner == SettingOwner::Server
         || directive.secret
@@ -155,7 +159,7 @@ fn try_setting(
             value_span: None,
             overridden: Vec::new(),
         };
-        let changes = old.changes(&old.with(std::slice::from_ref(&setting)));
+        let changes = old.changes_to(&old.with_settings(std::slice::from_ref(&setting)));
         let change = match changes.as_slice() {
             [] => continue,
             [change] => change,
@@ -164,7 +168,7 @@ fn try_setting(
             _ => return Some(Err(format!("{} = {candidate:?}: {changes:?}", facts.name))),
         };
         let config_set = |value: &str| instance.try_command(&["CONFIG", "SET", facts.name, value]);
-        match run(instance, change) {
+        match apply_live_change(instance, change) {
             Some(Ok(())) => {
                 config_set(&before).unwrap_or_else(|error| panic!("{server}: {} back: {error}", facts.name));
                 return Some(Ok(Some(setting)));

@@ -4,10 +4,10 @@ use cachewright::change::{Action, ChangeClass};
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_replica;
+use crate::support::local_fleet::{LocalFleet, start_all};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
-use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
 fn spec(server: &Server, port: u16) -> String {
@@ -23,7 +23,7 @@ fn spec(server: &Server, port: u16) -> String {
 }
 
 /// The differences that count as drift, one per line.
-fn counted_drift(fleet: &Site) -> Vec<String> {
+fn counted_drift(fleet: &LocalFleet) -> Vec<String> {
     let mut lines = Vec::new();
     for (node, outcome) in drift(fleet, &DriftOptions::default()) {
         let list = outcome.unwrap_or_else(|error| panic!("{node}: {error}"));
@@ -42,7 +42,7 @@ fn counted_drift(fleet: &Site) -> Vec<String> {
 }
 
 fn replicate_from(replica: &RunningServer, primary: &RunningServer) {
-    let (host, port) = (primary.socket().ip().to_string(), primary.port().to_string());
+    let (host, port) = (primary.socket_addr().ip().to_string(), primary.port().to_string());
     replica.command(&["REPLICAOF", &host, &port]);
     wait_for_replica(replica);
 }
@@ -94,7 +94,7 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         nodes[2].command(&["CONFIG", "SET", "masterauth", "nothing"]);
         nodes[1].command(&["CLIENT", "KILL", "TYPE", "slave"]);
         wait::until("the connection is lost", || {
-            nodes[2].info("master_link_status").as_deref() == Some("down")
+            nodes[2].info_field("master_link_status").as_deref() == Some("down")
         });
         wait_for_replica(&nodes[0]);
         let reported = counted_drift(&fleet);
@@ -114,9 +114,13 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         nodes[2].command(&["CONFIG", "SET", "masteruser", ""]);
         nodes.remove(1).stop();
         let outcomes = drift(&fleet, &DriftOptions::default());
-        assert!(outcomes["set/b"].as_ref().is_err_and(|reason| reason.contains("no connection")), "{outcomes:?}");
-        let others = ["set/a", "set/c"]
-            .map(|node| outcomes[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift()).count());
+        assert!(
+            outcomes["set/b"].as_ref().is_err_and(|reason| reason.contains("no connection")),
+            "{outcomes:?}"
+        );
+        let others = ["set/a", "set/c"].map(|node| {
+            outcomes[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift()).count()
+        });
         assert_eq!(others, [0, 0], "{server}: {outcomes:?}");
 
         // A primary without replicas may have been restarted empty. The replica of the missing primary has the data,

@@ -37,7 +37,7 @@ pub(crate) fn recording_proxy(server_port: u16) -> (u16, Arc<Mutex<Vec<u8>>>) {
 }
 
 /// Parses recorded RESP traffic into commands, each a list of arguments.
-pub(crate) fn commands(bytes: &[u8]) -> Vec<Vec<String>> {
+pub(crate) fn parse_commands(bytes: &[u8]) -> Vec<Vec<String>> {
     let text = String::from_utf8_lossy(bytes);
     let mut lines = text.split("\r\n");
     let mut commands = Vec::new();
@@ -83,10 +83,10 @@ fn only_listed_commands_are_sent() {
             // One node of a cluster is enough.
             let first = reported.values().next().unwrap();
             assert!(first.is_ok(), "{server}: {reported:?}");
-            let commands = commands(&recorded.lock().unwrap());
+            let commands = parse_commands(&recorded.lock().unwrap());
             assert_eq!(commands[0], ["AUTH", "secret-of-env:P"], "{server}");
             for words in &commands[1..] {
-                assert!(is_listed(words), "{server}: {words:?} is sent");
+                assert!(is_documented_command(words), "{server}: {words:?} is sent");
                 seen.insert(words[..2.min(words.len())].join(" "));
             }
         }
@@ -106,7 +106,7 @@ fn sentinels_only_get_their_commands() {
         let launch = fleet.launch_sentinel(server, set, node);
         let launch = if requires_password { launch.login(None, "secret-of-env:WATCH") } else { launch };
         let _instance = launch.start();
-        let port = fleet.socket(node).port();
+        let port = fleet.socket_addr(node).port();
         let (proxy_port, recorded) = recording_proxy(port);
         let via = [(format!("127.0.0.1:{port}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
         let reported = drift(&fleet, &DriftOptions { via: via.into(), ..DriftOptions::default() });
@@ -114,14 +114,14 @@ fn sentinels_only_get_their_commands() {
         let name = || sentinels::MASTER_NAME.to_owned();
         let listed = [
             Request::Info,
-            Request::Users,
-            Request::Masters,
+            Request::AclList,
+            Request::SentinelMasters,
             Request::ReplicasOf(name()),
             Request::SentinelsOf(name()),
-            Request::Quorum(name()),
-            Request::SentinelSettings,
+            Request::CheckQuorum(name()),
+            Request::SentinelConfigGetAll,
         ];
-        let commands = commands(&recorded.lock().unwrap());
+        let commands = parse_commands(&recorded.lock().unwrap());
         assert!(!commands.is_empty(), "{server}");
         for words in &commands {
             let login = requires_password && words[0] == "AUTH";
@@ -149,9 +149,9 @@ fn memcached_only_gets_its_commands() {
 }
 
 /// Whether docs/drift.md lists the command for servers.
-fn is_listed(words: &[String]) -> bool {
+fn is_documented_command(words: &[String]) -> bool {
     let fixed =
-        [Request::Info, Request::Settings, Request::Users, Request::ClusterNodes, Request::ClusterInfo];
+        [Request::Info, Request::ConfigGetAll, Request::AclList, Request::ClusterNodes, Request::ClusterInfo];
     let one_setting = words.len() == 3 && words[..2] == ["CONFIG", "GET"] && !words[2].contains('*');
     one_setting || fixed.iter().any(|request| request.args().as_slice() == words)
 }

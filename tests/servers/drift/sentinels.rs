@@ -5,11 +5,11 @@ use cachewright::servers::catalog::sentinel::{SentinelScope, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
-use crate::support::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
+use crate::support::fleet::{sentinel_master_field, wait_for_replica, wait_for_sentinel};
+use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
-use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::wait;
 
 /// The name of the deployment in the sentinels.
@@ -48,7 +48,7 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
 
 /// Servers and their sentinels, all running and in sync.
 struct Fixture {
-    site: Site,
+    fleet: LocalFleet,
     servers: Vec<RunningServer>,
     sentinels: Vec<RunningServer>,
     options: DriftOptions,
@@ -76,7 +76,7 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
         login: Some((Some(ADMIN.to_owned()), password.to_owned())),
         ..DriftOptions::default()
     };
-    let fixture = Fixture { site: fleet, servers, sentinels, options, _ports: ports };
+    let fixture = Fixture { fleet, servers, sentinels, options, _ports: ports };
     fixture.wait_for_discovery();
     fixture
 }
@@ -89,12 +89,12 @@ impl Fixture {
     }
 
     fn differences(&self) -> Vec<String> {
-        differences(&self.site, &self.options)
+        differences(&self.fleet, &self.options)
     }
 
     /// Runs all suggested commands.
-    fn fix(&self) {
-        let lines = fixes::suggested(&self.site, &["--user", ADMIN]);
+    fn run_suggested_fixes(&self) {
+        let lines = fixes::suggested(&self.fleet, &["--user", ADMIN]);
         assert!(!lines.is_empty());
         fixes::run(self.sentinels[0].server(), &lines.join("\n"));
     }
@@ -138,15 +138,15 @@ fn sentinels_are_compared() {
 /// Changes every visible option of a monitored primary on one sentinel.
 fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
     let sentinel = &fixture.sentinels[1];
-    let node = format!("sentinels-main/{}", fixture.site.model.sentinels[0].nodes[1].id);
+    let node = format!("sentinels-main/{}", fixture.fleet.model.sentinels[0].nodes[1].id);
     let mut tried = 0;
-    for directive in directives(fixture.site.model.deployments[0].target.engine) {
+    for directive in directives(fixture.fleet.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let (true, Some(option), SentinelScope::Primary) = (facts.shown, facts.sentinel_set, directive.scope)
         else {
             continue;
         };
-        let before = sentinel_field(sentinel, MASTER_NAME, option).unwrap_or_default();
+        let before = sentinel_master_field(sentinel, MASTER_NAME, option).unwrap_or_default();
         // With a very short time, servers would immediately count as down, which would also be reported.
         let value = match option {
             option if option.ends_with("script") => "/bin/true",
@@ -158,9 +158,9 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
         assert_eq!(reported.len(), 1, "{server}: {option}: {reported:?}");
         assert!(reported[0].starts_with(&node), "{server}: {reported:?}");
         assert!(reported[0].contains(&format!(" watch {MASTER_NAME} {option}: ")), "{server}: {reported:?}");
-        fixture.fix();
+        fixture.run_suggested_fixes();
         assert_eq!(
-            sentinel_field(sentinel, MASTER_NAME, option).unwrap_or_default(),
+            sentinel_master_field(sentinel, MASTER_NAME, option).unwrap_or_default(),
             before,
             "{server}: {option}"
         );
@@ -195,7 +195,8 @@ fn change_global_settings(fixture: &Fixture) -> usize {
         sentinel.command(&["SENTINEL", "CONFIG", "SET", name, value]);
         let reported = fixture.differences();
         // The announced address reaches the others within seconds.
-        let global_differences: Vec<&String> = reported.iter().filter(|line| !line.contains(" watch ")).collect();
+        let global_differences: Vec<&String> =
+            reported.iter().filter(|line| !line.contains(" watch ")).collect();
         assert_eq!(global_differences.len(), 1, "{server}: {name}: {reported:?}");
         assert!(global_differences[0].contains(&format!(" {name}: ")), "{server}: {reported:?}");
         assert!(!reported.concat().contains("not-to-be-shown"), "{server}: {reported:?}");
@@ -224,7 +225,7 @@ fn change_monitored_primaries(fixture: &Fixture) {
     let reported = fixture.differences();
     assert!(reported.len() == 1, "{reported:?}");
     assert!(reported[0].contains(&format!("changed watch {MASTER_NAME}: watched -> (none)")), "{reported:?}");
-    fixture.fix();
+    fixture.run_suggested_fixes();
     // 6.x keeps using the connection that it opened before it got the password.
     let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
     fixture.wait_for_discovery();
@@ -239,7 +240,7 @@ fn change_monitored_primaries(fixture: &Fixture) {
         "{:?}",
         fixture.differences()
     );
-    fixture.fix();
+    fixture.run_suggested_fixes();
     let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
     fixture.wait_for_discovery();
     fixture.wait_for_differences(&[]);

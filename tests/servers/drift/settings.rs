@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use cachewright::change::Subject;
-use cachewright::servers::catalog::{Directive, SettingOwner, Visibility, directives};
+use cachewright::servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use super::mutate::candidates;
-use crate::support::site::Site;
+use crate::support::local_fleet::LocalFleet;
 
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
@@ -23,7 +23,7 @@ struct Stats {
     /// Reverted by suggested commands.
     fixed: usize,
     missed: Vec<String>,
-    extra: Vec<String>,
+    false_positives: Vec<String>,
     /// The server accepted no other value.
     refused: Vec<String>,
 }
@@ -33,19 +33,19 @@ struct Stats {
 fn every_changed_setting_is_reported_alone() {
     let mut failures = 0;
     for server in Servers::redis_and_valkey() {
-        let stats = try_all(server);
+        let stats = change_each_setting(server);
         println!(
             "{server}: {} settings changed alone, {} fixed by suggested commands, {} missed, {} extra, {} not to be changed",
             stats.tried,
             stats.fixed,
             stats.missed.len(),
-            stats.extra.len(),
+            stats.false_positives.len(),
             stats.refused.len()
         );
         stats.missed.iter().for_each(|details| println!("    missed: {details}"));
-        stats.extra.iter().for_each(|details| println!("    extra: {details}"));
+        stats.false_positives.iter().for_each(|details| println!("    extra: {details}"));
         println!("    not to be changed: {}", stats.refused.join(", "));
-        failures += stats.missed.len() + stats.extra.len();
+        failures += stats.missed.len() + stats.false_positives.len();
 
         assert!(stats.fixed * 2 > stats.tried, "{server}: few commands are suggested");
     }
@@ -67,7 +67,7 @@ fn spec(server: &Server, port: u16) -> String {
 
 /// A running server and the rendered spec that it was started from.
 struct Fixture {
-    site: Site,
+    fleet: LocalFleet,
     instance: RunningServer,
     port: Port,
 }
@@ -78,22 +78,25 @@ fn start(server: &'static Server) -> Fixture {
     let deployment = &fleet.model.deployments[0];
     let launch = fleet.launch(server, deployment, &deployment.nodes[0]).login(None, "secret-of-env:P");
     let instance = launch.start();
-    Fixture { site: fleet, instance, port }
+    Fixture { fleet, instance, port }
 }
 
-fn try_all(server: &'static Server) -> Stats {
+fn change_each_setting(server: &'static Server) -> Stats {
     let fixture = start(server);
-    assert_eq!(differences(&fixture.site, &DriftOptions::default()), [""; 0], "{server}, fresh");
+    assert_eq!(differences(&fixture.fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
     let mut stats = Stats::default();
     let mut changed_settings = Vec::new();
     let mut connection = fixture.instance.connect().unwrap();
-    for directive in directives(fixture.site.model.deployments[0].target.engine) {
+    for directive in directives(fixture.fleet.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
-        let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
+        let shown = matches!(
+            facts.shown,
+            ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias | ConfigGetVisibility::ByExactName
+        );
         if !facts.runtime || !shown || directive.owner == SettingOwner::Server {
             continue;
         }
-        let Some(before) = get(&mut connection, facts.name) else { continue };
+        let Some(before) = config_get(&mut connection, facts.name) else { continue };
         let mut config_set = |name: &str, value: &str| {
             redis::cmd("CONFIG").arg("SET").arg(name).arg(value).query::<()>(&mut connection)
         };
@@ -114,7 +117,7 @@ fn try_all(server: &'static Server) -> Stats {
         };
         stats.tried += 1;
         let details = format!("{} {before:?} -> {changed:?}", facts.name);
-        check(&fixture, facts.name, &changed, &details, &mut stats);
+        check_reported_alone(&fixture, facts.name, &changed, &details, &mut stats);
         if facts.name == "port" {
             drop(connection);
             let moved = format!("127.0.0.1:{changed}");
@@ -126,8 +129,8 @@ fn try_all(server: &'static Server) -> Stats {
         } else {
             config_set(facts.name, &before).unwrap_or_else(|error| panic!("{details}, and back: {error}"));
         }
-        for extra in differences(&fixture.site, &DriftOptions::default()) {
-            stats.extra.push(format!("{details}, and back: {extra}"));
+        for extra in differences(&fixture.fleet, &DriftOptions::default()) {
+            stats.false_positives.push(format!("{details}, and back: {extra}"));
         }
         changed_settings.push((facts.name, changed));
     }
@@ -141,12 +144,12 @@ const DISRUPTIVE: [&str; 6] = ["bind", "dbfilename", "dir", "port", "requirepass
 /// Changes all settings at once and runs every suggested command: each fixes one. Returns their number.
 fn fix_all(fixture: &Fixture, changed_settings: &[(&str, String)]) -> usize {
     let (server, differences) =
-        (fixture.instance.server(), || differences(&fixture.site, &DriftOptions::default()));
+        (fixture.instance.server(), || differences(&fixture.fleet, &DriftOptions::default()));
     for (name, value) in changed_settings.iter().filter(|(name, _)| !DISRUPTIVE.contains(name)) {
         fixture.instance.command(&["CONFIG", "SET", name, value]);
     }
     let before = differences();
-    let lines = fixes::suggested(&fixture.site, &[]);
+    let lines = fixes::suggested(&fixture.fleet, &[]);
     fixes::run(server, &lines.join("\n"));
     let after = differences();
     assert_eq!(after.len() + lines.len(), before.len(), "{server}: {after:#?}\n{lines:#?}");
@@ -154,7 +157,7 @@ fn fix_all(fixture: &Fixture, changed_settings: &[(&str, String)]) -> usize {
 }
 
 /// The value of a setting.
-fn get(connection: &mut redis::Connection, name: &str) -> Option<String> {
+fn config_get(connection: &mut redis::Connection, name: &str) -> Option<String> {
     let rows: Vec<String> = redis::cmd("CONFIG").arg("GET").arg(name).query(connection).unwrap();
     rows.into_iter().nth(1)
 }
@@ -172,7 +175,7 @@ fn other_values(
 }
 
 /// Records in `stats` if drift misses this setting or reports anything else.
-fn check(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut Stats) {
+fn check_reported_alone(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut Stats) {
     let mut options = DriftOptions::default();
     match name {
         "requirepass" => options.login = Some((None, value.to_owned())),
@@ -182,7 +185,7 @@ fn check(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut 
         }
         _ => {}
     }
-    let outcome = drift(&fixture.site, &options).remove(NODE).unwrap();
+    let outcome = drift(&fixture.fleet, &options).remove(NODE).unwrap();
     let differences = match outcome {
         Ok(differences) => differences,
         Err(error) => {
@@ -203,6 +206,8 @@ fn check(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut 
     for extra in
         differences.iter().filter(|change| !matches(&change.subject) && !is_side_effect(&change.subject))
     {
-        stats.extra.push(format!("{details}: {} {} -> {}", extra.subject, extra.wanted, extra.live));
+        stats
+            .false_positives
+            .push(format!("{details}: {} {} -> {}", extra.subject, extra.wanted, extra.live));
     }
 }

@@ -3,10 +3,10 @@
 
 use std::thread;
 
-use super::fixture::{DriftOptions, differences, render, standalone, version_and_build};
+use super::fixture::{DriftOptions, differences, render, standalone_spec, version_and_build};
+use crate::support::local_fleet::start_all;
 use crate::support::port::Port;
 use crate::support::servers::Servers;
-use crate::support::site::start_all;
 use crate::support::wait;
 
 #[test]
@@ -14,7 +14,7 @@ use crate::support::wait;
 fn a_server_that_refuses_writes_is_reported() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let fleet = render(&standalone(server, port.number(), ""));
+        let fleet = render(&standalone_spec(server, port.number(), ""));
         let deployment = &fleet.model.deployments[0];
         let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         let state = || -> Vec<String> {
@@ -40,7 +40,7 @@ fn a_server_that_refuses_writes_is_reported() {
         instance.command(&["CONFIG", "SET", "save", "900 1"]);
         instance.command(&["BGSAVE"]);
         wait::until("the snapshot has failed", || {
-            instance.info("rdb_last_bgsave_status").as_deref() == Some("err")
+            instance.info_field("rdb_last_bgsave_status").as_deref() == Some("err")
         });
         assert_write_error("MISCONF");
         std::fs::remove_dir(&dump).unwrap();
@@ -63,7 +63,7 @@ fn a_server_that_refuses_writes_is_reported() {
 fn a_loading_server_is_not_reported_as_clean() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let fleet = render(&standalone(server, port.number(), ""));
+        let fleet = render(&standalone_spec(server, port.number(), ""));
         let deployment = &fleet.model.deployments[0];
         let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
         let launch =
@@ -76,7 +76,7 @@ fn a_loading_server_is_not_reported_as_clean() {
         instance.command(&["CONFIG", "SET", "key-load-delay", "100000"]);
         let mut connection = instance.connect().unwrap();
         let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
-        wait::until("it loads", || instance.info("loading").as_deref() == Some("1"));
+        wait::until("it loads", || instance.info_field("loading").as_deref() == Some("1"));
         let reported = differences(&fleet, &DriftOptions::default());
         assert!(
             reported.iter().any(
@@ -103,12 +103,12 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
             version_and_build(server)
         ));
         let nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
-        let (host, number) = (nodes[0].socket().ip().to_string(), nodes[0].port().to_string());
+        let (host, number) = (nodes[0].socket_addr().ip().to_string(), nodes[0].port().to_string());
         nodes[1].command(&["REPLICAOF", &host, &number]);
         wait::until("the primary knows the replica", || {
-            nodes[0].info("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
+            nodes[0].info_field("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
         });
-        assert_eq!(nodes[1].info("master_sync_in_progress").as_deref(), Some("0"), "{server}");
+        assert_eq!(nodes[1].info_field("master_sync_in_progress").as_deref(), Some("0"), "{server}");
         let reported = differences(&fleet, &DriftOptions::default());
         let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
         assert!(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cachewright::live::TlsSettings;
 
-use super::fixture::{DriftOptions, differences, drift_with, render, version_and_build};
+use super::fixture::{DriftOptions, differences, drift_with_host_files, render, version_and_build};
 
 use crate::support::port::Port;
 use crate::support::servers::Servers;
@@ -55,7 +55,10 @@ fn certificates_are_checked() {
         let read_host_file = |_: &str, path: &str| {
             (path == certificates.cert()).then(|| std::fs::read(other_certificates.cert()).unwrap())
         };
-        let outcome = drift_with(&fleet, &month_ago, Some(&read_host_file)).remove("one/a").unwrap().unwrap();
+        let outcome = drift_with_host_files(&fleet, &month_ago, Some(&read_host_file))
+            .remove("one/a")
+            .unwrap()
+            .unwrap();
         let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
         assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
 
@@ -78,7 +81,7 @@ fn certificates_are_checked() {
         };
         assert_eq!(differences(&fleet, &insecure), [""; 0], "{server}");
         let wrong_name = DriftOptions {
-            tls: TlsSettings { name: Some("cache.example.org".to_owned()), ..TlsSettings::default() },
+            tls: TlsSettings { server_name: Some("cache.example.org".to_owned()), ..TlsSettings::default() },
             ..DriftOptions::default()
         };
         let reported = differences(&fleet, &wrong_name);

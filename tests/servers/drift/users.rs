@@ -1,7 +1,7 @@
 //! ACL rules on running servers.
 
 use super::fixes;
-use super::fixture::{DriftOptions, differences, render, standalone, version_and_build};
+use super::fixture::{DriftOptions, differences, render, standalone_spec, version_and_build};
 use crate::support::port::Port;
 use crate::support::servers::{Server, Servers};
 
@@ -75,7 +75,7 @@ fn every_changed_user_is_reported_alone() {
             changes.push(("split", &["%W~in:*"], "its keys, channels or databases differ", false));
         }
         let suggested = || fixes::suggested(&fleet, &["--user", "harness"]);
-        let risky_fixes = || fixes::after_check(&fleet, &["--user", "harness"]);
+        let risky_fixes = || fixes::risky_commands(&fleet, &["--user", "harness"]);
         for (user, rules, note, is_harmless) in changes {
             let line = acl_line(&instance, user);
             let mut command = vec!["ACL", "SETUSER", user];
@@ -100,7 +100,7 @@ fn every_changed_user_is_reported_alone() {
                 None => drop(instance.command(&["ACL", "DELUSER", user])),
                 Some(line) => {
                     let mut command = vec!["ACL", "SETUSER", user, "reset"];
-                    let words = split(&line);
+                    let words = split_acl_rules(&line);
                     command.extend(words.iter().map(String::as_str));
                     instance.command(&command);
                 }
@@ -144,7 +144,7 @@ fn acl_line(instance: &crate::support::running_server::RunningServer, user: &str
 }
 
 /// Splits at spaces, except inside a selector's parentheses.
-fn split(line: &str) -> Vec<String> {
+fn split_acl_rules(line: &str) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in line.split(' ') {
         match words.last_mut() {
@@ -163,7 +163,7 @@ fn split(line: &str) -> Vec<String> {
 fn missing_and_changed_passwords_are_reported() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let fleet = render(&standalone(server, port.number(), "config.requirepass.env = \"P\""));
+        let fleet = render(&standalone_spec(server, port.number(), "config.requirepass.env = \"P\""));
         let deployment = &fleet.model.deployments[0];
         let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
         let instance = launch.login(None, "secret-of-env:P").start();
@@ -174,7 +174,7 @@ fn missing_and_changed_passwords_are_reported() {
         let reported = differences(&fleet, &DriftOptions::default());
         let open = "requirepass: (secret) -> (none) [anyone who reaches the port can use the server]";
         assert!(reported.len() == 2 && reported[0].ends_with(open), "{server}: {reported:?}");
-        fixes::run(server, &fixes::after_check(&fleet, &[]).join("\n"));
+        fixes::run(server, &fixes::risky_commands(&fleet, &[]).join("\n"));
         fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, closed again");
 

@@ -8,22 +8,29 @@ use std::sync::Arc;
 
 use crate::support::cli::{BINARY, cachewright};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
+use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
-use crate::support::site::{ADMIN, Site, start_all};
-use crate::support::spec_files::{SpecFiles, findings};
+use crate::support::spec_files::{SpecFiles, format_diagnostics};
 use crate::support::tls::Certificates;
-use crate::support::tools::{python, succeed, tool_path};
+use crate::support::tools::{python, run_successfully, tool_path};
 use cachewright::pipeline::example::compile_example;
 use cachewright::render::{RenderOptions, render_file};
 
 const PASSWORD: &str = "correct-horse";
-const MAIN: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
+const BASE_SPEC: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
                     [redis.main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
 
 /// Renders `shop.toml` for a topology.
-fn site(engine: Engine, version: &str, topology: &str, port: u16, extra: &str, password_file: &Path) -> Site {
+fn render_shop_fleet(
+    engine: Engine,
+    version: &str,
+    topology: &str,
+    port: u16,
+    extra: &str,
+    password_file: &Path,
+) -> LocalFleet {
     let table = format!("[{}.main", engine.name());
     let mut top = format!(
         "extends = [\"shop.toml\"]\nkeyspaces.settings.wait-for-replica = {}\n",
@@ -44,14 +51,14 @@ fn site(engine: Engine, version: &str, topology: &str, port: u16, extra: &str, p
         .replace("[redis.main", &table)
         .replace("PASSWORD_FILE", password_file.to_str().unwrap());
     let spec_files = SpecFiles::default()
-        .with(Path::new("/k/shop.toml"), shop)
-        .with(Path::new("/k/top.toml"), top + &rest);
-    let passwords = Passwords { all: Some(PASSWORD.to_owned()) };
-    Site::render(&spec_files, Path::new("/k/top.toml"), Some(passwords))
+        .with_file(Path::new("/k/shop.toml"), shop)
+        .with_file(Path::new("/k/top.toml"), top + &rest);
+    let passwords = Passwords { fixed_value: Some(PASSWORD.to_owned()) };
+    LocalFleet::render(&spec_files, Path::new("/k/top.toml"), Some(passwords))
         .unwrap_or_else(|reason| panic!("{reason}"))
 }
 
-fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
+fn run_scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
     let (mut python, server) = (python(), Servers::get(engine, minor));
     let (ports, file) = (Port::reserve_range(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
@@ -63,7 +70,14 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
         );
         python.env("CACHE_TLS_CERT", cert).env("CACHE_TLS_KEY", key);
     }
-    let fleet = site(engine, &server.version.to_string(), topology, ports[0].number(), &tls, file.path());
+    let fleet = render_shop_fleet(
+        engine,
+        &server.version.to_string(),
+        topology,
+        ports[0].number(),
+        &tls,
+        file.path(),
+    );
     let fleet = if with_tls { fleet.with_certificates(&certificates) } else { fleet };
     let mut instances = start_all(&fleet, server, &fleet.model.deployments[0]);
     if topology != "standalone" {
@@ -72,87 +86,90 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
         instances.iter().skip(1).step_by(2).for_each(wait_for_replica);
     }
     for sentinel_set in &fleet.model.sentinels {
-        instances.push(fleet.launch_sentinel(server, sentinel_set, &sentinel_set.nodes[0]).login(None, PASSWORD).start());
+        instances.push(
+            fleet.launch_sentinel(server, sentinel_set, &sentinel_set.nodes[0]).login(None, PASSWORD).start(),
+        );
         wait_for_sentinel(&instances[2], "main", 1, 0);
     }
     let dir = fleet.root().join("out/clients/python");
     fs::write(dir.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
     eprint!(
         "{server}, {topology}\n{}",
-        succeed(python.arg("scenarios.py").current_dir(dir).env("PASSWORD", PASSWORD))
+        run_successfully(python.arg("scenarios.py").current_dir(dir).env("PASSWORD", PASSWORD))
     );
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_standalone() {
-    scenarios(Engine::Redis, "6.0", "standalone", false);
+    run_scenarios(Engine::Redis, "6.0", "standalone", false);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_standalone() {
-    scenarios(Engine::Valkey, "9", "standalone", false);
+    run_scenarios(Engine::Valkey, "9", "standalone", false);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_sentinel() {
-    scenarios(Engine::Redis, "8", "sentinel", false);
+    run_scenarios(Engine::Redis, "8", "sentinel", false);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_sentinel_with_tls() {
-    scenarios(Engine::Valkey, "8.0", "sentinel", true);
+    run_scenarios(Engine::Valkey, "8.0", "sentinel", true);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_cluster() {
-    scenarios(Engine::Redis, "7.0", "cluster", false);
+    run_scenarios(Engine::Redis, "7.0", "cluster", false);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_cluster_with_tls() {
-    scenarios(Engine::Valkey, "8.1", "cluster", true);
+    run_scenarios(Engine::Valkey, "8.1", "cluster", true);
 }
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
     let ruff = tool_path("python/bin/ruff");
-    let fleet = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
+    let fleet =
+        render_shop_fleet(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
     let dir = fleet.root().join("out/clients/python");
     let client = fs::read_to_string(dir.join("app.py")).unwrap();
     insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
-    succeed(Command::new(ruff).arg("check").current_dir(&dir));
+    run_successfully(Command::new(ruff).arg("check").current_dir(&dir));
     fs::write(dir.join("typed.py"), include_str!("typed.py")).unwrap();
-    succeed(python().args(["-m", "mypy", "--strict", "."]).current_dir(&dir));
+    run_successfully(python().args(["-m", "mypy", "--strict", "."]).current_dir(&dir));
     let script = "import symtable\n\
         names = lambda t: {s.get_name() for s in t.get_symbols() if s.is_global()}.union(*map(names, t.get_children()))\n\
         print(*names(symtable.symtable(open('templates/clients/runtime.py').read(), '', 'exec')))";
-    let names = succeed(python().args(["-c", script]));
+    let names = run_successfully(python().args(["-c", script]));
     for name in names.split_whitespace().filter(|name| name.starts_with(char::is_lowercase)) {
-        let spec = format!("{MAIN}[keyspaces.{name}]\ndeployment = \"main\"\nkey = \"k\"");
-        assert!(findings(&compile_example(&spec, &[])).contains("client-name-clash"), "{name}");
+        let spec = format!("{BASE_SPEC}[keyspaces.{name}]\ndeployment = \"main\"\nkey = \"k\"");
+        assert!(format_diagnostics(&compile_example(&spec, &[])).contains("client-name-clash"), "{name}");
     }
 }
 
 #[test]
 fn every_design_passes_check_and_its_user_may_run_its_commands() {
-    let list = succeed(cachewright().arg("design"));
+    let list = run_successfully(cachewright().arg("design"));
     assert_eq!(list.lines().count(), 13);
     for name in list.lines().skip(1).filter_map(|line| line.split(' ').next()) {
-        let text = succeed(cachewright().args(["design", name, "--entries", "2M"]));
+        let text = run_successfully(cachewright().args(["design", name, "--entries", "2M"]));
         let line = |start| text.lines().find_map(|line| line.strip_prefix(start)).unwrap().trim();
         let policy = line("# Policy:").split(',').next().unwrap();
         let extra = format!(
             "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ passwords.env = \"P\", keyspaces = [{name:?}] }}"
         );
-        let compiled = compile_example(&format!("{MAIN}{extra}\n{text}"), &[]);
-        assert!(compiled.diagnostics.is_empty(), "{}", findings(&compiled));
+        let compiled = compile_example(&format!("{BASE_SPEC}{extra}\n{text}"), &[]);
+        assert!(compiled.diagnostics.is_empty(), "{}", format_diagnostics(&compiled));
         let main = &compiled.model.unwrap().deployments[0];
         for command in line("# Commands:").split(", ").filter(|part| part.starts_with(char::is_uppercase)) {
             let command = command.split(' ').next().unwrap().to_lowercase();
@@ -167,12 +184,13 @@ fn every_design_passes_check_and_its_user_may_run_its_commands() {
 #[test]
 fn another_language_is_another_template() {
     let spec = format!(
-        "templates = \"t\"\n{MAIN}users.app = {{ passwords.env = \"P\", reads = [\"a-b\"] }}\n\
+        "templates = \"t\"\n{BASE_SPEC}users.app = {{ passwords.env = \"P\", reads = [\"a-b\"] }}\n\
          [keyspaces.a-b]\ndeployment = \"main\"\nkey = \"k\"\n\
          [artifacts.go]\nper = \"user\"\ntemplate = \"go.j2\"\npath = \"cache.go\""
     );
-    let model =
-        compile_example(&spec, &[("t/go.j2", "{{ connections[0].keyspaces[0].name }}")]).checked().unwrap();
+    let model = compile_example(&spec, &[("t/go.j2", "{{ connections[0].keyspaces[0].name }}")])
+        .checked_model()
+        .unwrap();
     let file = render_file(&model, &RenderOptions::default(), "clients/app/cache.go").unwrap().unwrap();
     assert_eq!(*file.bytes, *b"a_b");
 }
@@ -183,6 +201,6 @@ fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
     let (packages, server) = (tool_path("python"), Servers::get(Engine::Redis, "7.0"));
     let (port, mut demo) = (Port::reserve(), Command::new("examples/local/demo.sh"));
     demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", BINARY).env("SERVER", &server.binary);
-    let text = succeed(demo.env("PORT", port.number().to_string()));
+    let text = run_successfully(demo.env("PORT", port.number().to_string()));
     insta::with_settings!({ filters => vec![(r" +\d+ ms", " N ms")] }, { insta::assert_snapshot!("demo", text) });
 }

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tempfile::TempDir;
 
-use super::replication::field;
-use super::restart::{block, run_with};
+use super::replication::replication_field;
+use super::restart::{run_runbook_commands, runbook_code_block};
 use super::writer::ClusterWriter;
-use crate::support::cli::{cachewright, combined};
+use crate::support::cli::{cachewright, stdout_and_stderr};
 use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::port::Port;
@@ -70,11 +70,11 @@ impl Cluster {
         let mut cli = cachewright();
         cli.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
         let output = cli.output().unwrap();
-        assert!(output.status.success(), "{arguments:?}: {}", combined(&output));
+        assert!(output.status.success(), "{arguments:?}: {}", stdout_and_stderr(&output));
     }
 
     /// Starts the nodes that are not running yet.
-    fn start_new(&mut self) {
+    fn start_new_nodes(&mut self) {
         for entry in std::fs::read_dir(self.path("out/catalog")).unwrap() {
             let dir = entry.unwrap().path();
             let name = dir.file_name().unwrap().to_str().unwrap().to_owned();
@@ -84,7 +84,7 @@ impl Cluster {
             let (host, port) = name.split_once('-').unwrap();
             let octet = host.as_bytes()[0] - b'a' + 1;
             let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, octet), port.parse().unwrap());
-            let launch = self.server.launch().via_script(dir.join("start.sh")).at(socket);
+            let launch = self.server.launch().via_script(dir.join("start.sh")).listening_at(socket);
             let launch = launch.env("ADMIN", PASSWORD).env("REPLICA", "r");
             self.instances.insert(name, launch.login(Some("admin"), PASSWORD).start());
         }
@@ -94,16 +94,16 @@ impl Cluster {
     #[track_caller]
     fn restart(&mut self, name: &str) {
         let _ = self.instances.remove(name).unwrap().stop();
-        self.start_new();
-        self.run_at(name, "linked 10.0.2.11");
+        self.start_new_nodes();
+        self.run_on_node(name, "linked 10.0.2.11");
     }
 
     /// Runs commands of docs/rollout.md for a node.
     #[track_caller]
-    fn run_at(&self, name: &str, commands: &str) {
-        let socket = self.instances[name].socket();
+    fn run_on_node(&self, name: &str, commands: &str) {
+        let socket = self.instances[name].socket_addr();
         let words = [("10.0.2.11", socket.ip().to_string()), ("6379", socket.port().to_string())];
-        run_with(self.server, PASSWORD, &words, commands);
+        run_runbook_commands(self.server, PASSWORD, &words, commands);
     }
 
     /// Runs a printed command, with the password in the environment.
@@ -116,9 +116,9 @@ impl Cluster {
 
     /// Adds new nodes and runs move-slots.sh, which must exit with `code`. Returns its output.
     #[track_caller]
-    fn converge(&self, code: i32) -> String {
+    fn bootstrap_and_move_slots(&self, code: i32) -> String {
         let output = self.run("out/catalog/bootstrap.sh --user admin");
-        let printed = combined(&output);
+        let printed = stdout_and_stderr(&output);
         assert_eq!(output.status.code(), Some(1), "{}: {printed}", self.server);
         let line = printed.lines().find(|line| line.contains("move-slots.sh")).expect("what to do next");
         // Kill move-slots.sh at several points, to check that it can resume.
@@ -129,7 +129,7 @@ impl Cluster {
             drop(command.output().unwrap());
         }
         let output = self.run(line);
-        let printed = combined(&output);
+        let printed = stdout_and_stderr(&output);
         assert_eq!(output.status.code(), Some(code), "{}: {printed}", self.server);
         assert!(!printed.contains(PASSWORD), "{printed}");
         assert!(!printed.contains("key by key"), "{}: {printed}", self.server);
@@ -153,23 +153,24 @@ fn grow_and_shrink(cluster: &mut Cluster, writer: ClusterWriter) {
         let writer = scope.spawn(|| writer.write(&stop));
         let stop_guard = StopOnDrop(&stop);
         cluster.update_spec(&["a", "b", "c", "d"], 4);
-        cluster.start_new();
-        cluster.converge(0);
+        cluster.start_new_nodes();
+        cluster.bootstrap_and_move_slots(0);
         // Neither killed runs nor the last one left temporary permissions behind.
         cluster.cachewright(&["drift", "spec.toml", "--user", "admin"]);
 
         cluster.update_spec(&["a", "b", "d"], 3);
-        cluster.start_new();
-        let printed = cluster.converge(1);
+        cluster.start_new_nodes();
+        let printed = cluster.bootstrap_and_move_slots(1);
         // First stop the servers that it lists, then run its commands.
-        let is_named = |instance: &RunningServer| printed.contains(&format!("  {} (", instance.socket()));
+        let is_named =
+            |instance: &RunningServer| printed.contains(&format!("  {} (", instance.socket_addr()));
         cluster.instances.retain(|_, instance| !is_named(instance));
         assert_eq!(cluster.instances.len(), 6, "{printed}");
         for line in printed.lines().filter(|line| line.contains("CLUSTER FORGET")) {
             drop(cluster.run(line));
         }
         let output = cluster.run("out/catalog/bootstrap.sh --user admin");
-        assert!(output.status.success(), "{}: {}", cluster.server, combined(&output));
+        assert!(output.status.success(), "{}: {}", cluster.server, stdout_and_stderr(&output));
         drop(stop_guard);
         let written = writer.join().unwrap().verify();
         println!("{}: grown and shrunk, {written} keys kept", cluster.server);
@@ -178,17 +179,17 @@ fn grow_and_shrink(cluster: &mut Cluster, writer: ClusterWriter) {
 
 /// Restarts all servers as described in docs/rollout.md: first the replicas, then each primary after a failover.
 fn restart_all(cluster: &mut Cluster) {
-    let role = |instance: &RunningServer| field(instance, "role").unwrap();
+    let role = |instance: &RunningServer| replication_field(instance, "role").unwrap();
     let (primaries, replicas): (Vec<_>, Vec<_>) =
         cluster.instances.keys().cloned().partition(|name| role(&cluster.instances[name]) == "master");
     assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", cluster.server);
     let primary_of = |replica: &String| {
         let address = ["master_host", "master_port"]
-            .map(|name| field(&cluster.instances[replica], name).unwrap())
+            .map(|name| replication_field(&cluster.instances[replica], name).unwrap())
             .join(":");
         primaries
             .iter()
-            .find(|name| cluster.instances[*name].socket().to_string() == address)
+            .find(|name| cluster.instances[*name].socket_addr().to_string() == address)
             .unwrap()
             .clone()
     };
@@ -197,7 +198,7 @@ fn restart_all(cluster: &mut Cluster) {
         cluster.restart(replica);
     }
     for (old, new) in &shards {
-        cluster.run_at(new, &block("### Failing over in a cluster"));
+        cluster.run_on_node(new, &runbook_code_block("### Failing over in a cluster"));
         cluster.restart(old);
         assert_eq!(role(&cluster.instances[new]), "master", "{}", cluster.server);
     }
@@ -237,10 +238,10 @@ fn a_shard_without_replicas_leaves() {
     with_clusters(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |cluster, _| {
         let run = |cluster: &Cluster, script: &str| {
             let output = cluster.run(&format!("out/catalog/{script} --user admin"));
-            (output.status.code(), combined(&output))
+            (output.status.code(), stdout_and_stderr(&output))
         };
         cluster.update_spec(&["a", "b", "c", "d"], 4);
-        cluster.start_new();
+        cluster.start_new_nodes();
         run(cluster, "bootstrap.sh");
         let (code, printed) = run(cluster, "move-slots.sh");
         assert_eq!(code, Some(0), "{}: {printed}", cluster.server);
@@ -262,9 +263,9 @@ fn with_clusters(
         let seed_node = format!("127.0.0.1:{}", ports[0].number());
         let mut cluster = Cluster { server, replicas, root, ports, instances: BTreeMap::new() };
         cluster.update_spec(&["a", "b", "c"], 3);
-        cluster.start_new();
+        cluster.start_new_nodes();
         let output = cluster.run("out/catalog/bootstrap.sh --user admin");
-        assert!(output.status.success(), "{server}: {}", combined(&output));
+        assert!(output.status.success(), "{server}: {}", stdout_and_stderr(&output));
         test(&mut cluster, ClusterWriter::new(seed_node, "admin", PASSWORD));
     });
 }

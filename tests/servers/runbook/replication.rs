@@ -10,7 +10,7 @@ fn replication(instance: &RunningServer) -> Option<String> {
 }
 
 /// A field of INFO replication.
-pub(crate) fn field(instance: &RunningServer, name: &str) -> Option<String> {
+pub(crate) fn replication_field(instance: &RunningServer, name: &str) -> Option<String> {
     let value = |line: &str| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim().to_owned());
     replication(instance)?.lines().find_map(value)
 }
@@ -29,7 +29,7 @@ pub(crate) fn wait_for_replicas(primary: &RunningServer, replicas: usize) {
 /// Disconnects all replicas of a primary, and waits until they are connected again, so each has logged in with the
 /// current password.
 #[track_caller]
-pub(crate) fn reconnect(testbed: &Testbed, primary: &'static str) {
+pub(crate) fn reconnect_replicas(testbed: &Testbed, primary: &'static str) {
     let replicas = testbed.servers().count() - 1;
     let primary = testbed.node(SERVERS, primary);
     wait_for_replicas(primary, replicas);

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::replication;
-use super::replication::field;
+use super::replication::replication_field;
 use super::sentinels::{SECRETS, sentinel_spec};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
 use crate::support::fleet::wait_for_sentinel;
@@ -17,7 +17,7 @@ use crate::support::running_server::{RunningServer, command};
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
 
-const PAGE: &str = include_str!("../../../docs/rollout.md");
+const ROLLOUT_DOC: &str = include_str!("../../../docs/rollout.md");
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Topology {
@@ -52,8 +52,8 @@ impl Topology {
 }
 
 /// The first block of commands below a heading.
-pub(crate) fn block(heading: &str) -> String {
-    let (_, text) = PAGE.split_once(&format!("{heading}\n")).unwrap();
+pub(crate) fn runbook_code_block(heading: &str) -> String {
+    let (_, text) = ROLLOUT_DOC.split_once(&format!("{heading}\n")).unwrap();
     let (_, text) = text.split_once("```sh\n").unwrap();
     text.split_once("```").unwrap().0.to_owned()
 }
@@ -68,14 +68,19 @@ fn run(testbed: &Testbed, commands: &str) {
     for (host, address) in HOSTS.into_iter().zip(["10.0.1.11", "10.0.2.11", "10.0.3.11"]) {
         replacements.push((address, Testbed::address(host).to_string()));
     }
-    run_with(testbed.server, "hunter2", &replacements, commands);
+    run_runbook_commands(testbed.server, "hunter2", &replacements, commands);
 }
 
 /// Runs the setup commands under "Restarting a set" in docs/rollout.md and then `commands`, with the example addresses
 /// and ports replaced.
 #[track_caller]
-pub(crate) fn run_with(server: &Server, password: &str, replacements: &[(&str, String)], commands: &str) {
-    let text = format!("{}\n{commands}", block("## Restarting a set"));
+pub(crate) fn run_runbook_commands(
+    server: &Server,
+    password: &str,
+    replacements: &[(&str, String)],
+    commands: &str,
+) {
+    let text = format!("{}\n{commands}", runbook_code_block("## Restarting a set"));
     let text = replacements.iter().fold(text, |text, (word, ours)| text.replace(word, ours));
     let text = text.replace("redis-cli", &server.client.as_ref().unwrap().display().to_string());
     let mut shell = Command::new("timeout");
@@ -90,7 +95,7 @@ pub(crate) fn run_with(server: &Server, password: &str, replacements: &[(&str, S
 }
 
 /// Writes keys to any server that accepts them until `stop` is set, and records them in `acknowledged`.
-fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
+fn write_until_stopped(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
     let mut hosts = HOSTS.iter().cycle();
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
@@ -111,7 +116,8 @@ fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
 }
 
 fn primary(testbed: &Testbed) -> Option<&'static str> {
-    let is_primary = |instance: &RunningServer| field(instance, "role").as_deref() == Some("master");
+    let is_primary =
+        |instance: &RunningServer| replication_field(instance, "role").as_deref() == Some("master");
     let mut primaries = testbed.servers().filter(|(_, instance)| is_primary(instance)).map(|(host, _)| host);
     primaries.next().filter(|_| primaries.next().is_none())
 }
@@ -147,7 +153,7 @@ fn start(server: &'static Server, topology: Topology, spec: &str) -> Testbed {
     assert_eq!(wait_until_stable(&testbed), "a", "{server}: {printed}");
     if topology == Topology::Sentinel {
         testbed.start_all(SENTINELS, &HOSTS);
-        for (_, sentinel) in testbed.all(SENTINELS) {
+        for (_, sentinel) in testbed.running_nodes(SENTINELS) {
             wait_for_sentinel(sentinel, SERVERS, HOSTS.len() - 1, HOSTS.len() - 1);
         }
     }
@@ -158,14 +164,15 @@ fn start(server: &'static Server, topology: Topology, spec: &str) -> Testbed {
 #[track_caller]
 fn restart_all(testbed: &mut Testbed, topology: Topology, persists_data: bool) {
     for host in HOSTS {
-        let warns = testbed.check(SERVERS, host).contains("after a restart this server would have no data");
+        let warns =
+            testbed.run_start_check(SERVERS, host).contains("after a restart this server would have no data");
         assert_eq!(warns, !persists_data && host == "a", "{}: {host}", testbed.server);
     }
     for host in ["b", "c"] {
         testbed.start(SERVERS, host);
         run(testbed, &format!("linked {}", Testbed::address(host)));
     }
-    run(testbed, &block(topology.heading()));
+    run(testbed, &runbook_code_block(topology.heading()));
     testbed.start(SERVERS, "a");
     run(testbed, &format!("linked {}", Testbed::address("a")));
 }
@@ -178,7 +185,7 @@ fn lose_primary(testbed: &mut Testbed, topology: Topology) {
     // No other server may take over before it has tried to start.
     testbed.stop_all(SENTINELS);
     testbed.crash(SERVERS, old);
-    for entry in std::fs::read_dir(testbed.data(SERVERS, old)).unwrap() {
+    for entry in std::fs::read_dir(testbed.data_dir(SERVERS, old)).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if name.starts_with("appendonly") || name == "dump.rdb" {
@@ -210,7 +217,7 @@ fn assert_no_write_is_lost(topology: Topology, persists_data: impl Fn(&Server) -
         let mut testbed = start(server, topology, &topology.spec(persists_data));
         let (stop, acknowledged, port) = (AtomicBool::new(false), Mutex::new(Vec::new()), testbed.port());
         std::thread::scope(|scope| {
-            let writer = scope.spawn(|| write(port, &stop, &acknowledged));
+            let writer = scope.spawn(|| write_until_stopped(port, &stop, &acknowledged));
             let written = || acknowledged.lock().unwrap().len();
             wait::until("something is written", || written() > 100);
             let restarted = catch_unwind(AssertUnwindSafe(|| {
@@ -252,6 +259,6 @@ fn redis_6_0_does_not_save_by_default() {
     let primary = testbed.node(SERVERS, "a");
     primary.command(&["SAVE"]);
     primary.command(&["SET", "new", "1"]);
-    let printed = testbed.check(SERVERS, "a");
+    let printed = testbed.run_start_check(SERVERS, "a");
     assert!(printed.contains("after a restart this server would have no data"), "{printed}");
 }

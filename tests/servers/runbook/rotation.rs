@@ -44,7 +44,7 @@ fn install_secrets(testbed: &Testbed, secrets: &[(&str, &str)]) {
 fn restart_each(testbed: &mut Testbed, verify: impl Fn(bool, &RunningServer)) {
     for (index, host) in REPLICAS_FIRST.into_iter().enumerate() {
         testbed.start(SERVERS, host);
-        replication::reconnect(testbed, "a");
+        replication::reconnect_replicas(testbed, "a");
         for (other_host, instance) in testbed.servers() {
             verify(REPLICAS_FIRST[..=index].contains(&other_host), instance);
         }
@@ -152,8 +152,9 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
         replication::wait_for_replicas(testbed.node(SERVERS, "a"), 2);
         install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
         testbed.start(SERVERS, "b");
-        let link =
-            |testbed: &Testbed| replication::field(testbed.node(SERVERS, "b"), "master_link_status").unwrap();
+        let link = |testbed: &Testbed| {
+            replication::replication_field(testbed.node(SERVERS, "b"), "master_link_status").unwrap()
+        };
         wait::until("its login is refused", || testbed.node(SERVERS, "b").log().contains("WRONGPASS"));
         assert_eq!(link(&testbed), "down", "{server}");
         testbed.start(SERVERS, "a");
@@ -170,7 +171,7 @@ fn passwords_are_rotated_without_a_restart() {
         let run_on_all = |testbed: &Testbed, command: &[&str]| {
             for (_, instance) in testbed.servers() {
                 instance.command(command);
-                replication::reconnect(testbed, "a");
+                replication::reconnect_replicas(testbed, "a");
             }
         };
         let (add, remove) = (format!(">{NEW}"), format!("<{OLD}"));
@@ -219,7 +220,7 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
         testbed.roll_out(&spec("SHARED", ""));
         testbed.write_secrets(&[("SHARED", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
-        replication::reconnect(&testbed, "a");
+        replication::reconnect_replicas(&testbed, "a");
         let passwords = |instance: &RunningServer, expected: [bool; 2]| {
             assert_eq!(
                 [OLD, NEW].map(|password| can_log_in(instance, "default", password)),
@@ -257,6 +258,6 @@ fn start_with_old_password(server: &'static Server) -> Testbed {
     testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
     install_secrets(&testbed, &BOTH_PASSWORDS[..1]);
     testbed.start_all(SERVERS, &HOSTS);
-    replication::reconnect(&testbed, "a");
+    replication::reconnect_replicas(&testbed, "a");
     testbed
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::replication::{self, field};
+use super::replication::{self, replication_field};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
-use crate::support::fleet::{sentinel_field, wait_for_sentinel};
+use crate::support::fleet::{sentinel_master_field, wait_for_sentinel};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tls::Certificates;
@@ -60,12 +60,12 @@ impl SentinelFleet {
         let replicas = HOSTS.into_iter().filter(|host| *host != primary);
         for host in replicas.chain([primary]) {
             self.testbed.start(SERVERS, host);
-            replication::reconnect(&self.testbed, primary);
+            replication::reconnect_replicas(&self.testbed, primary);
         }
     }
 
     fn sentinels(&self) -> impl Iterator<Item = &RunningServer> {
-        self.testbed.all(SENTINELS).map(|(_, sentinel)| sentinel)
+        self.testbed.running_nodes(SENTINELS).map(|(_, sentinel)| sentinel)
     }
 
     /// Whether every sentinel knows this server as the primary, all others as its replicas, and all other sentinels.
@@ -78,7 +78,7 @@ impl SentinelFleet {
             let quorum = sentinel.try_command(&["SENTINEL", "CKQUORUM", SERVERS]);
             expected
                 .iter()
-                .all(|(name, value)| sentinel_field(sentinel, SERVERS, name).as_ref() == Some(value))
+                .all(|(name, value)| sentinel_master_field(sentinel, SERVERS, name).as_ref() == Some(value))
                 && quorum
                     .is_ok_and(|printed| format!("{printed:?}").contains(&format!("OK {sentinels} usable")))
         };
@@ -93,7 +93,7 @@ impl SentinelFleet {
         let mut found = None;
         wait::until("one is primary, and all know it", || {
             let is_primary = |host: &&'static str| {
-                field(self.testbed.node(SERVERS, host), "role").as_deref() == Some("master")
+                replication_field(self.testbed.node(SERVERS, host), "role").as_deref() == Some("master")
             };
             let mut primaries = self.testbed.servers().map(|(host, _)| host).filter(is_primary);
             found = primaries
@@ -110,7 +110,9 @@ impl SentinelFleet {
         let old = self.wait_until_stable();
         self.testbed.crash(SERVERS, old);
         wait::until("another one is primary", || {
-            self.testbed.servers().any(|(_, instance)| field(instance, "role").as_deref() == Some("master"))
+            self.testbed
+                .servers()
+                .any(|(_, instance)| replication_field(instance, "role").as_deref() == Some("master"))
         });
         self.testbed.start(SERVERS, old);
         let new = self.wait_until_stable();
@@ -158,7 +160,7 @@ fn a_set_moves_to_tls_and_back() {
         fleet.testbed.tls = None;
         assert_eq!(fleet.wait_until_stable(), primary, "{server}");
         for sentinel in fleet.sentinels() {
-            let port = sentinel_field(sentinel, SERVERS, "port");
+            let port = sentinel_master_field(sentinel, SERVERS, "port");
             assert_eq!(port, Some(fleet.testbed.tls_port().to_string()), "{server}");
         }
         let primary = fleet.fail_over();
@@ -191,7 +193,7 @@ fn a_node_is_added_after_a_failover() {
         assert_eq!(fleet.wait_until_stable(), "b", "{server}");
         // The initial primary also becomes a replica of the current one when it starts with an empty directory.
         fleet.testbed.stop(SERVERS, "a");
-        std::fs::remove_dir_all(fleet.testbed.data(SERVERS, "a")).unwrap();
+        std::fs::remove_dir_all(fleet.testbed.data_dir(SERVERS, "a")).unwrap();
         fleet.testbed.start(SERVERS, "a");
         assert_eq!(fleet.wait_until_stable(), "b", "{server}");
         let printed = fleet.testbed.bootstrap("admin", "hunter2");
@@ -233,7 +235,8 @@ fn a_sentinel_is_removed_from_a_set() {
         fleet.testbed.stop(SENTINELS, "c");
         for host in ["a", "b"] {
             assert_eq!(
-                sentinel_field(fleet.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels").as_deref(),
+                sentinel_master_field(fleet.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels")
+                    .as_deref(),
                 Some("2")
             );
         }
@@ -267,7 +270,7 @@ fn new_sentinels_find_the_set_through_the_primary() {
         );
         fleet.testbed.stop_all(SENTINELS);
         for host in HOSTS {
-            std::fs::remove_file(fleet.testbed.data(SENTINELS, host).join("sentinel.conf")).unwrap();
+            std::fs::remove_file(fleet.testbed.data_dir(SENTINELS, host).join("sentinel.conf")).unwrap();
             fleet.testbed.start(SENTINELS, host);
         }
         assert_eq!(fleet.wait_until_stable(), primary, "{server}");
@@ -281,7 +284,7 @@ fn new_sentinels_find_the_set_through_the_primary() {
 fn reconnect_sentinels(fleet: &SentinelFleet) {
     let expected = 2 * fleet.sentinels().count();
     let connections =
-        |server: &RunningServer| server.text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
+        |server: &RunningServer| server.command_text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
     for (_, server) in fleet.testbed.servers() {
         wait::until("all sentinels are logged in", || connections(server) == expected);
         server.command(&["CLIENT", "KILL", "USER", "sentinel"]);

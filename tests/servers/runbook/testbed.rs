@@ -9,7 +9,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::cli::combined;
+use crate::support::cli::stdout_and_stderr;
 use crate::support::files::{render, write};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
@@ -67,12 +67,12 @@ impl Testbed {
     }
 
     /// The data directory of a node. Here and below, `dir` is [`SERVERS`] or [`SENTINELS`].
-    pub(crate) fn data(&self, dir: &str, host: &str) -> PathBuf {
+    pub(crate) fn data_dir(&self, dir: &str, host: &str) -> PathBuf {
         self.root.path().join("data").join(dir).join(host)
     }
 
     /// The file with the secrets of all servers.
-    fn secrets(&self) -> PathBuf {
+    fn secrets_file(&self) -> PathBuf {
         self.root.path().join("secrets.env")
     }
 
@@ -82,7 +82,7 @@ impl Testbed {
         for (name, value) in secrets {
             writeln!(text, "{name}={value}").unwrap();
         }
-        write(&self.secrets(), text.as_bytes(), 0o600);
+        write(&self.secrets_file(), text.as_bytes(), 0o600);
     }
 
     /// Installs the files of a spec on the hosts. `ENGINE`, `VERSION`, `PORT` and so on are replaced by those of this
@@ -100,7 +100,7 @@ impl Testbed {
             let Some((_, keys)) = spec.split_once(&format!("[{table}]\n")) else { continue };
             let keys = keys.split("\n[").next().unwrap();
             for host in HOSTS.into_iter().filter(|host| keys.contains(&format!("{host:?}"))) {
-                let data = self.data(dir, host).display().to_string();
+                let data = self.data_dir(dir, host).display().to_string();
                 writeln!(text, "[{table}.nodes.{host}]\ndata-dir = {data:?}").unwrap();
             }
         }
@@ -115,25 +115,25 @@ impl Testbed {
         let text = placeholders.iter().fold(text, |text, (word, value)| text.replace(word, value));
         let _ = std::fs::remove_dir_all(self.root.path().join("etc"));
         for artifact in render(&text) {
-            write(&self.rendered().join(&artifact.path), &artifact.bytes, artifact.mode);
+            write(&self.rendered_dir().join(&artifact.path), &artifact.bytes, artifact.mode);
         }
     }
 
     /// The directory for rendered files.
-    pub(crate) fn rendered(&self) -> PathBuf {
+    pub(crate) fn rendered_dir(&self) -> PathBuf {
         self.root.path().join("etc")
     }
 
     /// The script that starts the server of a host.
     fn script(&self, dir: &str, host: &str) -> PathBuf {
-        self.rendered().join(dir).join(host).join("start.sh")
+        self.rendered_dir().join(dir).join(host).join("start.sh")
     }
 
     /// Runs a host's `start.sh --check`.
     #[track_caller]
-    pub(crate) fn check(&self, dir: &str, host: &str) -> String {
+    pub(crate) fn run_start_check(&self, dir: &str, host: &str) -> String {
         let mut command = Command::new("sh");
-        command.arg(self.script(dir, host)).arg("--check").env("CACHEWRIGHT_SECRETS", self.secrets());
+        command.arg(self.script(dir, host)).arg("--check").env("CACHEWRIGHT_SECRETS", self.secrets_file());
         // Its unit has the path of the server binary, and the client is in the same directory.
         let output = command.env("CACHE_CLI", self.server.client.as_ref().unwrap()).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -173,8 +173,8 @@ impl Testbed {
             _ => (self.server.launch(), self.port()),
         };
         let script = self.script(dir, host);
-        let mut launch = launch.via_script(script).at(SocketAddrV4::new(Self::address(host), port));
-        launch = launch.env("CACHEWRIGHT_SECRETS", &self.secrets().display().to_string());
+        let mut launch = launch.via_script(script).listening_at(SocketAddrV4::new(Self::address(host), port));
+        launch = launch.env("CACHEWRIGHT_SECRETS", &self.secrets_file().display().to_string());
         launch = environment.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
         if let Some(login) = self.login.as_ref().filter(|_| dir == SERVERS) {
             launch = launch.login(login.user, &login.password);
@@ -214,11 +214,14 @@ impl Testbed {
 
     /// All running servers, by host.
     pub(crate) fn servers(&self) -> impl Iterator<Item = (&'static str, &RunningServer)> {
-        self.all(SERVERS)
+        self.running_nodes(SERVERS)
     }
 
     /// All running servers or all running sentinels, by host.
-    pub(crate) fn all(&self, dir: &'static str) -> impl Iterator<Item = (&'static str, &RunningServer)> {
+    pub(crate) fn running_nodes(
+        &self,
+        dir: &'static str,
+    ) -> impl Iterator<Item = (&'static str, &RunningServer)> {
         self.instances
             .iter()
             .filter(move |((group, _), _)| *group == dir)
@@ -229,10 +232,10 @@ impl Testbed {
     #[track_caller]
     pub(crate) fn bootstrap(&self, user: &str, password: &str) -> String {
         let mut command = Command::new("sh");
-        command.arg(self.rendered().join(SERVERS).join("bootstrap.sh")).args(["--user", user]);
+        command.arg(self.rendered_dir().join(SERVERS).join("bootstrap.sh")).args(["--user", user]);
         command.env("REDISCLI_AUTH", password).env("CACHE_CLI", self.server.client.as_ref().unwrap());
         let output = command.output().unwrap();
-        let printed = combined(&output);
+        let printed = stdout_and_stderr(&output);
         assert_eq!(output.status.code(), Some(0), "{}: {printed}", self.server);
         printed
     }

@@ -9,7 +9,7 @@ use redis::{
 };
 
 /// The number of keys that it writes in turn.
-const KEYS: usize = 400;
+const KEY_COUNT: usize = 400;
 const MAX_REDIRECTS: usize = 8;
 
 pub(crate) struct ClusterWriter {
@@ -26,23 +26,24 @@ pub(crate) struct ClusterWriter {
 impl ClusterWriter {
     pub(crate) fn new(seed_node: String, user: &str, password: &str) -> Self {
         let login = RedisConnectionInfo::default().set_username(user).set_password(password);
-        let key_owners = vec![seed_node.clone(); KEYS];
+        let key_owners = vec![seed_node.clone(); KEY_COUNT];
         ClusterWriter {
             login,
             seed_node,
             connections: BTreeMap::new(),
             key_owners,
-            acknowledged: vec![0; KEYS],
+            acknowledged: vec![0; KEY_COUNT],
         }
     }
 
     /// Writes increasing values until it must stop. Panics if a key has lost an acknowledged value.
     pub(crate) fn write(mut self, stop: &AtomicBool) -> Self {
         for value in 1.. {
-            let key_index = value % KEYS;
-            match self.query::<Option<usize>>(key_index, redis::cmd("GETSET").arg(key(key_index)).arg(value)) {
+            let key_index = value % KEY_COUNT;
+            match self.query::<Option<usize>>(key_index, redis::cmd("GETSET").arg(key(key_index)).arg(value))
+            {
                 Ok(found) => {
-                    self.check(key_index, found);
+                    self.assert_not_lost(key_index, found);
                     self.acknowledged[key_index] = value;
                 }
                 // It may have been written anyway.
@@ -58,15 +59,15 @@ impl ClusterWriter {
     /// The number of written keys. Panics if one has lost an acknowledged value.
     #[track_caller]
     pub(crate) fn verify(mut self) -> usize {
-        for key_index in 0..KEYS {
+        for key_index in 0..KEY_COUNT {
             let found: Option<usize> = self.query(key_index, redis::cmd("GET").arg(key(key_index))).unwrap();
-            self.check(key_index, found);
+            self.assert_not_lost(key_index, found);
         }
         self.acknowledged.iter().filter(|value| **value > 0).count()
     }
 
     #[track_caller]
-    fn check(&self, key_index: usize, found: Option<usize>) {
+    fn assert_not_lost(&self, key_index: usize, found: Option<usize>) {
         let acknowledged = self.acknowledged[key_index];
         assert!(found.unwrap_or(0) >= acknowledged, "key {key_index}: {found:?}, not {acknowledged}");
     }

@@ -54,16 +54,16 @@ impl Unit {
         let spec = SPEC.replace("PORT", &port.to_string());
         let spec = spec.replace("CREDENTIALS", &credentials.display().to_string());
         let mut script = StartScript::new(shell, &spec, "cache", "here");
-        script.set("CREDENTIALS_DIRECTORY", &credentials.display().to_string());
+        script.set_env("CREDENTIALS_DIRECTORY", &credentials.display().to_string());
         let user = is_root().then_some(NOBODY);
         let unit = Unit { script, credentials, user, access };
-        std::fs::create_dir_all(&unit.script.data).unwrap();
-        chown(&unit.script.data, unit.user, unit.user).unwrap();
-        for dir in [unit.script.root.path(), unit.script.data.parent().unwrap()] {
+        std::fs::create_dir_all(&unit.script.data_dir).unwrap();
+        chown(&unit.script.data_dir, unit.user, unit.user).unwrap();
+        for dir in [unit.script.root.path(), unit.script.data_dir.parent().unwrap()] {
             std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o755)).unwrap();
         }
         // The rendered files have the group of the server.
-        for entry in std::fs::read_dir(&unit.script.rendered).unwrap() {
+        for entry in std::fs::read_dir(&unit.script.rendered_dir).unwrap() {
             chown(entry.unwrap().path(), None, unit.user).unwrap();
         }
         unit.grant_access(&unit.credentials, 0o500, "r-x");
@@ -71,7 +71,7 @@ impl Unit {
     }
 
     /// Does the same as `LoadCredential=`.
-    fn load(&self, name: &str, text: &str) {
+    fn load_credential(&self, name: &str, text: &str) {
         let path = self.credentials.join(name);
         set_mode(&self.credentials, 0o700);
         write(&path, text.as_bytes(), 0o400);
@@ -134,13 +134,13 @@ fn assert_credentials_are_used(access: Access) {
         let unit = Unit::new(shell, port.number(), access);
         let reason = unit.prepare().unwrap_err();
         assert!(reason.contains("one, where a secret should be"), "{shell:?}: {reason}");
-        unit.load("one", "first\n");
+        unit.load_credential("one", "first\n");
         let reason = unit.prepare().unwrap_err();
         assert!(reason.contains("secrets are missing: TWO;"), "{shell:?}: {reason}");
-        unit.load("secrets.env", "TWO=second\n");
+        unit.load_credential("secrets.env", "TWO=second\n");
         unit.prepare().unwrap_or_else(|reason| panic!("{shell:?}: {reason}"));
 
-        let working = unit.script.data.join("redis.conf");
+        let working = unit.script.data_dir.join("redis.conf");
         let launch = server.launch().file(working).port(port).login(None, "second");
         let instance = launch.start();
         for (password, works) in [("first", true), ("second", true), ("third", false)] {
@@ -157,23 +157,23 @@ fn assert_credentials_are_used(access: Access) {
 fn secret_sources_have_a_fixed_precedence() {
     for shell in shells() {
         let mut unit = Unit::new(shell, 6379, Access::Owner);
-        unit.load("one", "first");
-        let own = unit.script.data.join("secrets.env");
+        unit.load_credential("one", "first");
+        let own = unit.script.data_dir.join("secrets.env");
         write(&own, b"TWO=own\n", 0o600);
         chown(&own, unit.user, unit.user).unwrap();
         let assert_acl_has_password = |unit: &Unit, secret: &str| {
             unit.prepare().unwrap_or_else(|reason| panic!("{shell:?}: {reason}"));
-            assert!(unit.script.text("users.acl").contains(&sha256(secret)), "{shell:?}: {secret}");
+            assert!(unit.script.read_data_file("users.acl").contains(&sha256(secret)), "{shell:?}: {secret}");
         };
         assert_acl_has_password(&unit, "own");
-        unit.load("secrets.env", "TWO=handed over\n");
+        unit.load_credential("secrets.env", "TWO=handed over\n");
         assert_acl_has_password(&unit, "handed over");
         let named = unit.script.root.path().join("named.env");
         write(&named, b"TWO=named\n", 0o600);
         chown(&named, unit.user, unit.user).unwrap();
-        unit.script.set("CACHEWRIGHT_SECRETS", &named.display().to_string());
+        unit.script.set_env("CACHEWRIGHT_SECRETS", &named.display().to_string());
         assert_acl_has_password(&unit, "named");
-        unit.script.set("TWO", "set");
+        unit.script.set_env("TWO", "set");
         assert_acl_has_password(&unit, "set");
     }
 }

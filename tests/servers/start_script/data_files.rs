@@ -43,7 +43,11 @@ impl Testbed {
 
     fn start(&self) -> RunningServer {
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port.number());
-        self.server.launch().via_script(self.script.rendered.join("start.sh")).at(socket).start()
+        self.server
+            .launch()
+            .via_script(self.script.rendered_dir.join("start.sh"))
+            .listening_at(socket)
+            .start()
     }
 
     /// Starts the server with the command that start.sh printed.
@@ -52,7 +56,7 @@ impl Testbed {
         let (file, option) = command.split_once(" --").unwrap();
         let (option, _) = option.split_once('\'').unwrap();
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port.number());
-        let launch = self.server.launch().file(file).at(socket);
+        let launch = self.server.launch().file(file).listening_at(socket);
         format!("--{option}").split(' ').fold(launch, Launch::arg).start()
     }
 
@@ -73,7 +77,7 @@ fn wait_for_aof(instance: &RunningServer) {
     wait::until("the AOF is there", || {
         ["aof_rewrite_in_progress", "aof_rewrite_scheduled"]
             .iter()
-            .all(|field| instance.info(field).as_deref() == Some("0"))
+            .all(|field| instance.info_field(field).as_deref() == Some("0"))
     });
 }
 
@@ -195,13 +199,13 @@ fn data_files_get_their_new_names() {
         for (old, new, before, expected) in cases {
             let script = StartScript::new(shell, &spec("redis", "7.0", 6379, old), "cache", "here");
             script.prepare();
-            before.iter().for_each(|file| write(&script.data.join(file), b"data", 0o600));
+            before.iter().for_each(|file| write(&script.data_dir.join(file), b"data", 0o600));
             script.roll_out(&spec("redis", "7.0", 6379, new), "cache", "here");
             match expected {
                 Ok(names) => {
                     assert!(script.run().status.success(), "{shell:?} {new}");
                     let expected = names.iter().map(|name| ((*name).to_owned(), "data".to_owned()));
-                    assert_eq!(files(&script.data), expected.collect(), "{shell:?} {new}");
+                    assert_eq!(files(&script.data_dir), expected.collect(), "{shell:?} {new}");
                 }
                 Err(reason) => script.assert_fails(reason),
             }
@@ -216,19 +220,23 @@ fn a_snapshot_without_space_for_a_copy_stays_unchanged() {
     for shell in shells() {
         let script = StartScript::new(shell, &spec("redis", "6.2", 6379, ""), "cache", "here");
         script.prepare();
-        write(&script.data.join("dump.rdb"), &vec![b'x'; 1 << 20], 0o600);
-        let (before, working) = (files(&script.data), script.text("redis.conf"));
+        write(&script.data_dir.join("dump.rdb"), &vec![b'x'; 1 << 20], 0o600);
+        let (before, working) = (files(&script.data_dir), script.read_data_file("redis.conf"));
         script.roll_out(&spec("redis", "6.2", 6379, "appendonly = true"), "cache", "here");
         let mut command = std::process::Command::new("sh");
         let limited = "trap '' XFSZ; ulimit -f 100; exec \"$@\"";
-        command.args(["-c", limited, "sh"]).args(shell).arg(script.rendered.join("start.sh"));
+        command.args(["-c", limited, "sh"]).args(shell).arg(script.rendered_dir.join("start.sh"));
         let output = command.output().unwrap();
         assert!(
             String::from_utf8_lossy(&output.stderr).contains("is the disk full?"),
             "{shell:?}: {output:?}"
         );
-        assert_eq!((files(&script.data), script.text("redis.conf")), (before, working), "{shell:?}");
+        assert_eq!(
+            (files(&script.data_dir), script.read_data_file("redis.conf")),
+            (before, working),
+            "{shell:?}"
+        );
         script.run();
-        assert_eq!(script.text("appendonly.aof").len(), 1 << 20, "{shell:?}");
+        assert_eq!(script.read_data_file("appendonly.aof").len(), 1 << 20, "{shell:?}");
     }
 }

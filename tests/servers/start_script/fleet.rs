@@ -30,7 +30,7 @@ pub(crate) struct Fleet<'s> {
     /// The variant of the spec that is installed on the host.
     state: SpecState,
     /// How many times the passwords on the host have been rotated.
-    generation: u32,
+    password_generation: u32,
     /// The index of the primary.
     primary: usize,
     nodes: Vec<(RunningServer, ExpectedNode)>,
@@ -45,14 +45,17 @@ impl<'s> Fleet<'s> {
         testbed.clear();
         testbed.install(state);
         testbed.install_secrets(generation);
-        let mut fleet = Fleet { testbed, state, generation, primary: 0, nodes: Vec::new() };
+        let mut fleet =
+            Fleet { testbed, state, password_generation: generation, primary: 0, nodes: Vec::new() };
         for index in 0..2 {
             let socket = std::net::SocketAddrV4::new(
                 std::net::Ipv4Addr::LOCALHOST,
                 fleet.testbed.ports[index].number(),
             );
-            let launch =
-                server.launch().via_script(fleet.testbed.rendered(index).join("start.sh")).at(socket);
+            let launch = server
+                .launch()
+                .via_script(fleet.testbed.rendered_dir(index).join("start.sh"))
+                .listening_at(socket);
             let (user, password) = fleet.login();
             let instance = launch.login(user, &password).try_start().map_err(|failure| failure.output)?;
             let expected = ExpectedNode {
@@ -69,8 +72,10 @@ impl<'s> Fleet<'s> {
     /// The login of the test, with the password on the host.
     fn login(&self) -> (Option<&'static str>, String) {
         match self.testbed.auth {
-            AuthMode::Users => (Some("admin"), self.testbed.secret("ADMIN_PASSWORD", self.generation)),
-            AuthMode::Password => (None, self.testbed.secret("REPLICA_PASSWORD", self.generation)),
+            AuthMode::Users => {
+                (Some("admin"), self.testbed.secret("ADMIN_PASSWORD", self.password_generation))
+            }
+            AuthMode::Password => (None, self.testbed.secret("REPLICA_PASSWORD", self.password_generation)),
         }
     }
 
@@ -83,10 +88,10 @@ impl<'s> Fleet<'s> {
         for (_, expected) in &self.nodes {
             assert_ne!(expected.built_from.0, self.state, "the last roll-out changes nothing");
         }
-        self.rotate().map_err(|reason| format!("at the last roll-out: {reason}"))?;
+        self.rotate_passwords().map_err(|reason| format!("at the last roll-out: {reason}"))?;
         for (index, (instance, _)) in self.nodes.iter().enumerate() {
-            verify::passwords(self.testbed, instance, self.generation)?;
-            verify::modes(self.testbed, index)?;
+            verify::passwords(self.testbed, instance, self.password_generation)?;
+            verify::file_modes(self.testbed, index)?;
         }
         if operations.len() > 3 {
             wait_for_replica(&self.nodes[1 - self.primary].0);
@@ -109,14 +114,14 @@ impl<'s> Fleet<'s> {
                 self.testbed.install(self.state);
                 return self.restart();
             }
-            Operation::PasswordRotated => return self.rotate(),
+            Operation::PasswordRotated => return self.rotate_passwords(),
             Operation::DirectiveChanged => {
-                self.state.changed = !self.state.changed;
+                self.state.maxmemory_changed = !self.state.maxmemory_changed;
                 self.testbed.install(self.state);
                 return self.restart();
             }
             Operation::DirectiveDropped => {
-                self.state.dropped = !self.state.dropped;
+                self.state.directives_removed = !self.state.directives_removed;
                 self.testbed.install(self.state);
                 return self.restart();
             }
@@ -165,9 +170,9 @@ impl<'s> Fleet<'s> {
         }
     }
 
-    fn rotate(&mut self) -> Outcome {
-        self.generation += 1;
-        self.testbed.install_secrets(self.generation);
+    fn rotate_passwords(&mut self) -> Outcome {
+        self.password_generation += 1;
+        self.testbed.install_secrets(self.password_generation);
         self.restart()
     }
 
@@ -175,13 +180,13 @@ impl<'s> Fleet<'s> {
         let (user, password) = self.login();
         for (instance, expected) in &mut self.nodes {
             instance.crash();
-            if expected.built_from != (self.state, self.generation) {
+            if expected.built_from != (self.state, self.password_generation) {
                 expected.settings = Expected::Rendered;
             }
-            if expected.built_from.1 != self.generation {
+            if expected.built_from.1 != self.password_generation {
                 expected.users = Expected::Rendered;
             }
-            expected.built_from = (self.state, self.generation);
+            expected.built_from = (self.state, self.password_generation);
             instance.set_login(user, &password);
         }
         for (instance, _) in &mut self.nodes {
@@ -197,13 +202,16 @@ impl<'s> Fleet<'s> {
             verify::role(instance, primary_port)?;
             let settings = match &expected.settings {
                 Expected::Rendered => {
-                    verify::fresh(self.testbed, self.state, self.generation, index).settings
+                    verify::first_start_state(self.testbed, self.state, self.password_generation, index)
+                        .settings
                 }
                 Expected::Kept(settings) => settings.clone(),
             };
             verify::same_settings(&settings, &instance.config_get_all())?;
             let users = match &expected.users {
-                Expected::Rendered => verify::fresh(self.testbed, self.state, self.generation, index).users,
+                Expected::Rendered => {
+                    verify::first_start_state(self.testbed, self.state, self.password_generation, index).users
+                }
                 Expected::Kept(users) => users.clone(),
             };
             // Users without an ACL file are in the working file, and survive a rewrite.

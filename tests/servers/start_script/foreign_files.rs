@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::script::{StartScript, contents, shells};
+use super::script::{StartScript, dir_contents, shells};
 use super::testbed::write;
 
 /// Two servers with users and, depending on `TLS`, a TLS port for replication.
@@ -33,7 +33,7 @@ fn spec(tls: &str) -> String {
 
 fn replica(shell: &[&'static str]) -> StartScript {
     let mut script = StartScript::new(shell, &spec(""), "cache", "b");
-    script.set("PASSWORD", "one");
+    script.set_env("PASSWORD", "one");
     script
 }
 
@@ -49,8 +49,8 @@ fn an_unchanged_start_does_not_touch_the_root() {
         for file in ["redis.conf", "stamp", "users", "redis.conf.before", "users.before"] {
             write(&root.join(file), b"another's\n", 0o600);
         }
-        let (before, others) = (contents(&script.data), contents(&root));
-        let file = script.rendered.join("start.sh");
+        let (before, others) = (dir_contents(&script.data_dir), dir_contents(&root));
+        let file = script.rendered_dir.join("start.sh");
         let text = std::fs::read_to_string(&file).unwrap();
         assert!(text.contains("\"$staging/"));
         write(
@@ -59,8 +59,8 @@ fn an_unchanged_start_does_not_touch_the_root() {
             0o755,
         );
         script.prepare();
-        assert_eq!(contents(&script.data), before, "{shell:?}");
-        assert_eq!(contents(&root), others, "{shell:?}");
+        assert_eq!(dir_contents(&script.data_dir), before, "{shell:?}");
+        assert_eq!(dir_contents(&root), others, "{shell:?}");
     }
 }
 
@@ -70,16 +70,16 @@ fn a_foreign_acl_file_is_backed_up() {
     for shell in shells() {
         let mut script = replica(shell);
         let existing_acl = "user default on nopass ~* +@all\nuser app on #00 ~app:* +@read\n";
-        write(&script.data.join("users.acl"), existing_acl.as_bytes(), 0o600);
+        write(&script.data_dir.join("users.acl"), existing_acl.as_bytes(), 0o600);
         script.prepare();
-        assert_eq!(script.text("users.acl.before"), existing_acl, "{shell:?}");
-        assert_ne!(script.text("users.acl"), existing_acl);
+        assert_eq!(script.read_data_file("users.acl.before"), existing_acl, "{shell:?}");
+        assert_ne!(script.read_data_file("users.acl"), existing_acl);
         // An ACL file that start.sh wrote is not backed up, even if it was interrupted before writing the stamp.
-        script.set("PASSWORD", "two");
+        script.set_env("PASSWORD", "two");
         script.prepare();
-        std::fs::remove_file(script.data.join("users.acl.stamp")).unwrap();
+        std::fs::remove_file(script.data_dir.join("users.acl.stamp")).unwrap();
         script.prepare();
-        assert_eq!(script.text("users.acl.before"), existing_acl, "{shell:?}");
+        assert_eq!(script.read_data_file("users.acl.before"), existing_acl, "{shell:?}");
     }
 }
 
@@ -91,12 +91,12 @@ fn blocked_paths_are_detected_before_any_file_changes() {
         {
             let mut script = replica(shell);
             script.prepare();
-            script.set("PASSWORD", "two");
+            script.set_env("PASSWORD", "two");
             script.roll_out(&spec("").replace("timeout = 1", "timeout = 2"), "cache", "b");
             // start.sh wrote neither file, so it must back up both.
-            write(&script.data.join("redis.conf"), b"port 1\n", 0o600);
-            std::fs::remove_file(script.data.join("users.acl.stamp")).unwrap();
-            let path = script.data.join(blocked);
+            write(&script.data_dir.join("redis.conf"), b"port 1\n", 0o600);
+            std::fs::remove_file(script.data_dir.join("users.acl.stamp")).unwrap();
+            let path = script.data_dir.join(blocked);
             if path.exists() {
                 std::fs::remove_file(&path).unwrap();
             }
@@ -117,9 +117,9 @@ fn variables_of_the_script_do_not_leak_secrets() {
             let named = spec("").replace("PASSWORD", name);
             let mut script = StartScript::new(shell, &named, "cache", "b");
             for other in ["cachewright_secret_1", "secret_1", "value", "text", "line", "data", "name"] {
-                script.set(other, "");
+                script.set_env(other, "");
             }
-            script.set(name, "hunter2-hunter2");
+            script.set_env(name, "hunter2-hunter2");
             let printer = script.root.path().join("printer");
             write(&printer, b"#!/bin/sh\ntr '\\000' '\\n' </proc/$$/environ\n", 0o755);
             let output = script.command(&[&printer.display().to_string()]).output().unwrap();
@@ -127,13 +127,13 @@ fn variables_of_the_script_do_not_leak_secrets() {
             assert!(output.status.success(), "{shell:?} {name}: {}", String::from_utf8_lossy(&output.stderr));
             assert!(printed.contains("PATH="), "{shell:?}: {printed}");
             assert!(!printed.contains("hunter2"), "{shell:?} {name}: {printed}");
-            assert!(script.data.join("users.acl").exists(), "{shell:?} {name}");
+            assert!(script.data_dir.join("users.acl").exists(), "{shell:?} {name}");
         }
     }
 }
 
 fn replicaof(script: &StartScript) -> String {
-    let lines = script.directive("redis.conf", "replicaof");
+    let lines = script.directive_values("redis.conf", "replicaof");
     assert_eq!(lines.len(), 1);
     String::from_utf8(lines[0].clone()).unwrap()
 }
@@ -160,12 +160,12 @@ fn replicaof_switches_between_the_plain_and_tls_port() {
         let old = script.root.path().join("old.conf");
         write(&old, b"slaveof 10.0.0.1 6379\n", 0o600);
         let mut adopting = StartScript::new(shell, &spec(&tls(true)), "cache", "b");
-        adopting.set("PASSWORD", "one");
-        adopting.set("CACHEWRIGHT_ADOPT", &old.display().to_string());
+        adopting.set_env("PASSWORD", "one");
+        adopting.set_env("CACHEWRIGHT_ADOPT", &old.display().to_string());
         adopting.prepare();
         assert_eq!(replicaof(&adopting), "10.0.0.1 6390", "{shell:?}");
         // It keeps replicating from a server that is not in the spec.
-        write_role(&script.data, "10.0.0.9 6379");
+        write_role(&script.data_dir, "10.0.0.9 6379");
         script.roll_out(&spec(&tls(true)), "cache", "b");
         script.prepare();
         assert_eq!(replicaof(&script), "10.0.0.9 6379", "{shell:?}");

@@ -1,6 +1,6 @@
 //! The options of start.sh.
 
-use super::script::{StartScript, contents, shells};
+use super::script::{StartScript, dir_contents, shells};
 use super::testbed::write;
 
 const SERVER: &str = r#"
@@ -22,42 +22,50 @@ rules = "~* +@read"
 "#;
 
 /// A replica that was promoted, and whose settings and users were changed and saved.
-fn changed(shell: &[&'static str]) -> StartScript {
+fn replica_with_saved_changes(shell: &[&'static str]) -> StartScript {
     let mut script = StartScript::new(shell, SERVER, "cache", "b");
-    script.set("PASSWORD", "one");
+    script.set_env("PASSWORD", "one");
     script.prepare();
     let kept = |line: &&str| !line.starts_with("replicaof");
-    let text: Vec<String> = script.text("redis.conf").lines().filter(kept).map(str::to_owned).collect();
-    write(&script.data.join("redis.conf"), (text.join("\n") + "\ntimeout 77\n").as_bytes(), 0o600);
-    write(&script.data.join("users.acl"), b"user extra on nopass +@all\n", 0o600);
+    let text: Vec<String> =
+        script.read_data_file("redis.conf").lines().filter(kept).map(str::to_owned).collect();
+    write(&script.data_dir.join("redis.conf"), (text.join("\n") + "\ntimeout 77\n").as_bytes(), 0o600);
+    write(&script.data_dir.join("users.acl"), b"user extra on nopass +@all\n", 0o600);
     script
 }
 
 #[track_caller]
 fn assert_renewed(script: &StartScript) {
-    assert!(script.directive("redis.conf", "timeout").is_empty(), "{}", script.text("redis.conf"));
-    assert!(script.directive("redis.conf", "replicaof").is_empty(), "the role is kept");
-    assert!(script.text("users.acl").contains("user app ") && !script.text("users.acl").contains("extra"));
-    assert!(!script.data.join(".next-start").exists(), "it applies once");
+    assert!(
+        script.directive_values("redis.conf", "timeout").is_empty(),
+        "{}",
+        script.read_data_file("redis.conf")
+    );
+    assert!(script.directive_values("redis.conf", "replicaof").is_empty(), "the role is kept");
+    assert!(
+        script.read_data_file("users.acl").contains("user app ")
+            && !script.read_data_file("users.acl").contains("extra")
+    );
+    assert!(!script.data_dir.join(".next-start").exists(), "it applies once");
 }
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn renew_undoes_what_the_server_saved() {
     for shell in shells() {
-        let script = changed(shell);
+        let script = replica_with_saved_changes(shell);
         script.prepare();
-        assert_eq!(script.directive("redis.conf", "timeout"), [b"77"], "{shell:?}");
+        assert_eq!(script.directive_values("redis.conf", "timeout"), [b"77"], "{shell:?}");
         let output = script.command(&["--renew", "true"]).output().unwrap();
         assert!(output.status.success(), "{shell:?}");
         assert_renewed(&script);
 
         // A systemd unit passes no options, so `--renew` without a program is saved for the next start.
-        let script = changed(shell);
-        let before = contents(&script.data);
+        let script = replica_with_saved_changes(shell);
+        let before = dir_contents(&script.data_dir);
         assert!(script.command(&["--renew"]).output().unwrap().status.success(), "{shell:?}");
-        let mut after = contents(&script.data);
-        assert_eq!(after.remove(&script.data.join(".next-start")).as_deref(), Some(&b"--renew\n"[..]));
+        let mut after = dir_contents(&script.data_dir);
+        assert_eq!(after.remove(&script.data_dir.join(".next-start")).as_deref(), Some(&b"--renew\n"[..]));
         assert_eq!(after, before, "{shell:?}");
         script.prepare();
         assert_renewed(&script);
@@ -68,7 +76,7 @@ fn renew_undoes_what_the_server_saved() {
 #[ignore = "needs tools: run scripts/test"]
 fn unknown_options_are_rejected() {
     for shell in shells() {
-        let script = changed(shell);
+        let script = replica_with_saved_changes(shell);
         for (option, code) in [("--reneww", 2), ("-x", 2), ("--help", 0), ("-h", 0)] {
             let output = script.command(&[option, "false"]).output().unwrap();
             assert_eq!(output.status.code(), Some(code), "{shell:?} {option}");

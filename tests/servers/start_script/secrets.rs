@@ -43,7 +43,7 @@ const ODD_PASSWORDS: [&[u8]; 9] = [
 
 fn script(shell: &[&'static str], version: &str) -> StartScript {
     let mut script = StartScript::new(shell, &SPEC.replace("VERSION", version), "cache", "here");
-    script.set("NEXT_PASSWORD", "next");
+    script.set_env("NEXT_PASSWORD", "next");
     write(&script.root.path().join("data/masterauth"), b"from a file\n", 0o600);
     script
 }
@@ -58,20 +58,24 @@ fn odd_passwords_work_from_every_source() {
             let mut command = script.command(&[]);
             command.env("PASSWORD", std::ffi::OsStr::from_bytes(secret));
             assert!(command.status().unwrap().success());
-            assert_eq!(script.directive("redis.conf", "requirepass"), [secret], "{shell:?}");
-            assert!(script.text("users.acl").contains(&format!("#{} #{}", sha256(secret), sha256(b"next"))));
+            assert_eq!(script.directive_values("redis.conf", "requirepass"), [secret], "{shell:?}");
+            assert!(script.read_data_file("users.acl").contains(&format!(
+                "#{} #{}",
+                sha256(secret),
+                sha256(b"next")
+            )));
 
             let lines =
                 [b"OTHER=x\nPASSWORD=old\n#PASSWORD=no\nPASSWORD=", secret, b"\nPASSWORD2=x"].concat();
             write(&data.join("here/secrets.env"), &lines, 0o600);
             write(&data.join("masterauth"), &[secret, b"\n"].concat(), 0o640);
             script.prepare();
-            assert_eq!(script.directive("redis.conf", "requirepass"), [secret], "{shell:?}");
-            assert_eq!(script.directive("redis.conf", "masterauth"), [secret], "{shell:?}");
+            assert_eq!(script.directive_values("redis.conf", "requirepass"), [secret], "{shell:?}");
+            assert_eq!(script.directive_values("redis.conf", "masterauth"), [secret], "{shell:?}");
         }
         write(&data.join("masterauth"), b"two\nlines\n\n", 0o600);
         script.prepare();
-        assert_eq!(script.directive("redis.conf", "masterauth"), [b"two\nlines\n"]);
+        assert_eq!(script.directive_values("redis.conf", "masterauth"), [b"two\nlines\n"]);
     }
 }
 
@@ -80,7 +84,7 @@ fn odd_passwords_work_from_every_source() {
 fn windows_line_endings_are_rejected() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
-        script.set("PASSWORD", "one");
+        script.set_env("PASSWORD", "one");
         let file = script.root.path().join("data/masterauth");
         for text in [&b"secret\r\n"[..], b"secret\r"] {
             write(&file, text, 0o600);
@@ -101,8 +105,8 @@ fn missing_and_readable_secrets_are_rejected() {
         script.assert_fails("secrets are missing: PASSWORD; set");
         script.environment.clear();
         script.assert_fails("secrets are missing: PASSWORD NEXT_PASSWORD; set");
-        script.set("NEXT_PASSWORD", "next");
-        script.set("PASSWORD", "");
+        script.set_env("NEXT_PASSWORD", "next");
+        script.set_env("PASSWORD", "");
         script.assert_fails("secrets are missing: PASSWORD; set");
 
         write(&secrets, b"PASSWORD=good\n", 0o600);
@@ -115,9 +119,9 @@ fn missing_and_readable_secrets_are_rejected() {
         script.assert_fails("carriage return");
         write(&secrets, b"PASSWORD=a\0b\n", 0o600);
         script.assert_fails("NUL byte");
-        script.set("CACHEWRIGHT_SECRETS", &data.join("elsewhere").display().to_string());
+        script.set_env("CACHEWRIGHT_SECRETS", &data.join("elsewhere").display().to_string());
         script.assert_fails("elsewhere, where secrets should be");
-        script.set("PASSWORD", "good");
+        script.set_env("PASSWORD", "good");
         script.prepare();
 
         for mode in [0o644, 0o660, 0o602] {
@@ -145,22 +149,22 @@ fn secrets_that_a_server_would_change_are_rejected() {
         let spec = spec.split("masterauth").next().unwrap();
         let mut bare = StartScript::new(shell, spec, "cache", "here");
         for secret in ["a b", "a\"b", "it's", "a\tb", "\u{b}a", "a\nb", "a\rb"] {
-            bare.set("PASSWORD", secret);
+            bare.set_env("PASSWORD", secret);
             bare.assert_fails("choose another");
         }
-        bare.set("PASSWORD", r"#back\slash$");
+        bare.set_env("PASSWORD", r"#back\slash$");
         bare.prepare();
-        assert_eq!(bare.directive("redis.conf", "requirepass"), [br"#back\slash$"]);
+        assert_eq!(bare.directive_values("redis.conf", "requirepass"), [br"#back\slash$"]);
 
         let spec = spec.replace("[redis.", "[valkey.").replace("6.0.16", "8.1.1");
         let mut unescaped = StartScript::new(shell, &spec, "cache", "here");
         for secret in ["a\"b", "a\\b", "a\nb"] {
-            unescaped.set("PASSWORD", secret);
+            unescaped.set_env("PASSWORD", secret);
             unescaped.assert_fails("choose another");
         }
-        unescaped.set("PASSWORD", "it's a #");
+        unescaped.set_env("PASSWORD", "it's a #");
         unescaped.prepare();
-        assert_eq!(unescaped.directive("valkey.conf", "requirepass"), [b"it's a #"]);
+        assert_eq!(unescaped.directive_values("valkey.conf", "requirepass"), [b"it's a #"]);
     }
 }
 
@@ -181,13 +185,13 @@ fn passwords_survive_config_rewrite() {
                 .replace("[redis.", &format!("[{}.", engine.name()));
             let spec = spec.replace("data-dir", &format!("port = {}\ndata-dir", port.number()));
             let mut script = StartScript::new(&shells()[0], &spec, "cache", "here");
-            script.set("PASSWORD", secret);
+            script.set_env("PASSWORD", secret);
             if !script.run().status.success() {
                 script.assert_fails("choose another");
                 continue;
             }
             accepted += 1;
-            let working = script.data.join(format!("{}.conf", engine.name()));
+            let working = script.data_dir.join(format!("{}.conf", engine.name()));
             let mut instance = server.launch().file(working).port(port).login(None, secret).start();
             instance.command(&["CONFIG", "REWRITE"]);
             instance.restart();
@@ -203,10 +207,10 @@ fn long_secrets_are_fast() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
         let secret = "it's a \"long\" \\ one, ".repeat(1000);
-        script.set("PASSWORD", &secret);
+        script.set_env("PASSWORD", &secret);
         let started = Instant::now();
         script.prepare();
-        assert_eq!(script.directive("redis.conf", "requirepass"), [secret.as_bytes()], "{shell:?}");
+        assert_eq!(script.directive_values("redis.conf", "requirepass"), [secret.as_bytes()], "{shell:?}");
         assert!(started.elapsed() < Duration::from_secs(30), "{shell:?}: {:?}", started.elapsed());
     }
 }
@@ -216,8 +220,8 @@ fn long_secrets_are_fast() {
 fn conflicting_values_are_reported() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
-        script.set("PASSWORD", "in the environment");
-        write(&script.data.join("secrets.env"), b"PASSWORD=in the file\nNEXT_PASSWORD=next\n", 0o600);
+        script.set_env("PASSWORD", "in the environment");
+        write(&script.data_dir.join("secrets.env"), b"PASSWORD=in the file\nNEXT_PASSWORD=next\n", 0o600);
         let output = script.run();
         let printed = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && printed.lines().count() == 1, "{shell:?}: {printed}");
@@ -225,7 +229,11 @@ fn conflicting_values_are_reported() {
             printed.ends_with("different values for PASSWORD: using those of the environment\n"),
             "{shell:?}: {printed}"
         );
-        assert_eq!(script.directive("redis.conf", "requirepass"), [b"in the environment"], "{shell:?}");
+        assert_eq!(
+            script.directive_values("redis.conf", "requirepass"),
+            [b"in the environment"],
+            "{shell:?}"
+        );
     }
 }
 
@@ -269,15 +277,15 @@ fn secrets_are_not_leaked() {
         }
 
         write(&script.root.path().join("data/masterauth"), b"canary-file", 0o600);
-        write(&script.data.join("secrets.env"), b"NEXT_PASSWORD=canary-next\n", 0o600);
-        write(&script.data.join("redis.conf"), b"port 1\n", 0o600);
+        write(&script.data_dir.join("secrets.env"), b"NEXT_PASSWORD=canary-next\n", 0o600);
+        write(&script.data_dir.join("redis.conf"), b"port 1\n", 0o600);
         script.environment.clear();
-        script.set("PASSWORD", "canary-env \"\\");
+        script.set_env("PASSWORD", "canary-env \"\\");
         let path = format!("{}:/usr/bin:/bin", bin.display());
         let output = script.command(&["server", "--port", "1"]).env("PATH", path).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let seen = String::from_utf8_lossy(&std::fs::read(&log).unwrap()).into_owned();
-        let working = script.data.join("redis.conf");
+        let working = script.data_dir.join("redis.conf");
         assert!(seen.contains(&format!("{}\n--port\n1\n", working.display())), "{seen}");
         for ran in ["sha256sum", "awk", "mv", "server"] {
             assert!(seen.contains(&format!("ran {ran}\n")), "{ran}: {seen}");
@@ -285,8 +293,8 @@ fn secrets_are_not_leaked() {
         assert!(!seen.contains("canary"), "{seen}");
         assert!(!String::from_utf8_lossy(&output.stderr).contains("canary"));
         assert!(
-            script.text("redis.conf").contains("canary-env")
-                && script.text("redis.conf").contains("canary-file")
+            script.read_data_file("redis.conf").contains("canary-env")
+                && script.read_data_file("redis.conf").contains("canary-file")
         );
     }
 }

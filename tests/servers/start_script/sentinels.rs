@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::script::{StartScript, shells};
 use super::testbed::{render, write};
-use crate::support::fleet::{replicated, sentinel_field};
+use crate::support::fleet::{replicated, sentinel_master_field};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
@@ -17,7 +17,7 @@ use crate::support::wait;
 
 /// A monitored deployment in the spec.
 #[derive(Debug, Clone)]
-struct Watch {
+struct MonitoredDeployment {
     /// The port of the initial primary.
     port: u16,
     quorum: u32,
@@ -26,7 +26,7 @@ struct Watch {
 }
 
 /// The spec of a sentinel set that monitors deployments with these names.
-fn spec(server: &Server, port: u16, data: &Path, monitors: &[(&str, Watch)]) -> String {
+fn spec(server: &Server, port: u16, data: &Path, monitors: &[(&str, MonitoredDeployment)]) -> String {
     let (engine, version) = (server.engine.name(), server.version);
     // 6.0 has no ACL users.
     let observer = if has_users(server) {
@@ -66,7 +66,7 @@ struct SentinelHost {
 }
 
 impl SentinelHost {
-    fn roll_out(&self, server: &Server, monitors: &[(&str, Watch)], password: &str) {
+    fn roll_out(&self, server: &Server, monitors: &[(&str, MonitoredDeployment)], password: &str) {
         let port = self.ports[0].number();
         let data = self.root.path().join("data");
         for artifact in render(&spec(server, port, &data, monitors)) {
@@ -74,10 +74,10 @@ impl SentinelHost {
                 write(&self.root.path().join("etc").join(file), &artifact.bytes, artifact.mode);
             }
         }
-        write(&self.data().join("secrets.env"), format!("AUTH={password}\n").as_bytes(), 0o600);
+        write(&self.data_dir().join("secrets.env"), format!("AUTH={password}\n").as_bytes(), 0o600);
     }
 
-    fn data(&self) -> std::path::PathBuf {
+    fn data_dir(&self) -> std::path::PathBuf {
         self.root.path().join("data").join(format!("here-{}", self.ports[0].number()))
     }
 
@@ -90,7 +90,7 @@ impl SentinelHost {
             None => {
                 let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[0].number());
                 let launch = server.launch_sentinel().via_script(self.root.path().join("etc/start.sh"));
-                self.sentinel = Some(launch.at(socket).start());
+                self.sentinel = Some(launch.listening_at(socket).start());
             }
         }
     }
@@ -99,12 +99,12 @@ impl SentinelHost {
         self.sentinel.as_ref().unwrap()
     }
 
-    fn field(&self, name: &str, field: &str) -> String {
-        sentinel_field(self.sentinel(), name, field).unwrap_or_default()
+    fn master_field(&self, name: &str, field: &str) -> String {
+        sentinel_master_field(self.sentinel(), name, field).unwrap_or_default()
     }
 
-    fn working(&self) -> String {
-        std::fs::read_to_string(self.data().join("sentinel.conf")).unwrap()
+    fn working_config(&self) -> String {
+        std::fs::read_to_string(self.data_dir().join("sentinel.conf")).unwrap()
     }
 
     /// The ID that Sentinel wrote to the working file.
@@ -112,8 +112,8 @@ impl SentinelHost {
         let id = |text: String| {
             text.lines().find_map(|line| line.strip_prefix("sentinel myid ").map(str::to_owned))
         };
-        wait::until("Sentinel has written its ID", || id(self.working()).is_some());
-        id(self.working()).unwrap()
+        wait::until("Sentinel has written its ID", || id(self.working_config()).is_some());
+        id(self.working_config()).unwrap()
     }
 }
 
@@ -128,45 +128,48 @@ fn assert_state_survives(server: &'static Server) {
     let (primary, replica) = (fleet.primary.port(), fleet.replicas[0].port());
     let ports = Port::reserve_range(2, false);
     let mut host = SentinelHost { root: TempDir::new().unwrap(), ports, sentinel: None };
-    let one = Watch {
+    let one = MonitoredDeployment {
         port: primary,
         quorum: 1,
         settings: "down-after-milliseconds = 1000\nfailover-timeout = 2000\nparallel-syncs = 3",
     };
-    let other = Watch { port: 1, ..one.clone() };
+    let other = MonitoredDeployment { port: 1, ..one.clone() };
     host.roll_out(server, &[("one", one.clone()), ("other", other)], "first");
     host.start(server);
     let id = host.id();
     // Servers without a password refuse its login, but it continues.
-    wait::until("the replica is known", || host.field("one", "num-slaves") == "1");
+    wait::until("the replica is known", || host.master_field("one", "num-slaves") == "1");
     // A manual change, which an unchanged roll-out keeps.
     host.sentinel().command(&["SENTINEL", "SET", "one", "parallel-syncs", "7"]);
     host.start(server);
-    assert_eq!(host.field("one", "parallel-syncs"), "7", "{server}");
+    assert_eq!(host.master_field("one", "parallel-syncs"), "7", "{server}");
     // `--renew` discards it at the next start, and can be passed while Sentinel runs.
     let renew = std::process::Command::new(host.root.path().join("etc/start.sh")).arg("--renew").status();
     assert!(renew.unwrap().success(), "{server}");
     host.start(server);
-    assert_eq!((host.field("one", "parallel-syncs"), host.id()), ("3".into(), id.clone()), "{server}");
+    assert_eq!((host.master_field("one", "parallel-syncs"), host.id()), ("3".into(), id.clone()), "{server}");
 
     wait::until("the replica is ready for promotion", || {
         host.sentinel().try_command(&["SENTINEL", "FAILOVER", "one"]).is_ok()
     });
-    wait::until("the replica is primary", || host.field("one", "port") == replica.to_string());
+    wait::until("the replica is primary", || host.master_field("one", "port") == replica.to_string());
     wait::until("Sentinel has written that", || {
-        host.working().contains(&format!("sentinel monitor one 127.0.0.1 {replica} 1\n"))
+        host.working_config().contains(&format!("sentinel monitor one 127.0.0.1 {replica} 1\n"))
     });
     // Sentinel disconnects clients, so a response may be missing.
     wait::until("the old primary is a replica", || {
         let role = fleet.primary.try_command(&["ROLE"]);
         role.is_ok_and(|role| format!("{role:?}").contains("slave"))
     });
-    let epoch = host.field("one", "config-epoch");
+    let epoch = host.master_field("one", "config-epoch");
 
     // A changed rendering: another quorum, a removed option, a removed and a new master, another password.
-    let changed =
-        Watch { quorum: 2, settings: "down-after-milliseconds = 900\nfailover-timeout = 2000", ..one };
-    let newcomer = Watch { port: 2, ..changed.clone() };
+    let changed = MonitoredDeployment {
+        quorum: 2,
+        settings: "down-after-milliseconds = 900\nfailover-timeout = 2000",
+        ..one
+    };
+    let newcomer = MonitoredDeployment { port: 2, ..changed.clone() };
     host.roll_out(server, &[("newcomer", newcomer), ("one", changed)], "second");
     host.start(server);
     assert_eq!(host.id(), id, "{server}");
@@ -180,9 +183,9 @@ fn assert_state_survives(server: &'static Server) {
         ("newcomer", "port", "2".into()),
         ("other", "port", String::new()),
     ] {
-        assert_eq!(host.field(name, field), expected, "{server}: {field} of {name}");
+        assert_eq!(host.master_field(name, field), expected, "{server}: {field} of {name}");
     }
-    let text = host.working();
+    let text = host.working_config();
     assert!(text.contains("auth-pass one \"second\"") || text.contains("auth-pass one second"), "{text}");
     assert!(!text.contains("first") && !text.contains(" other "), "{text}");
     if has_users(server) {
@@ -193,7 +196,7 @@ fn assert_state_survives(server: &'static Server) {
     // Another restart with the same files changes nothing.
     host.start(server);
     assert_eq!(host.id(), id, "{server}");
-    assert_eq!(host.field("one", "config-epoch"), epoch, "{server}");
+    assert_eq!(host.master_field("one", "config-epoch"), epoch, "{server}");
     println!("{server}: ID, epoch {epoch} and address kept, settings replaced");
 }
 
@@ -202,9 +205,13 @@ fn assert_state_survives(server: &'static Server) {
 #[ignore = "needs servers: run scripts/test"]
 fn files_are_merged_by_every_awk() {
     let server = Servers::get(Engine::Redis, "6.0");
-    let monitor = Watch { port: 7000, quorum: 2, settings: "down-after-milliseconds = 900" };
-    let text =
-        spec(server, 26379, Path::new("DATA"), &[("b", Watch { port: 7010, ..monitor.clone() }), ("a", monitor)]);
+    let monitor = MonitoredDeployment { port: 7000, quorum: 2, settings: "down-after-milliseconds = 900" };
+    let text = spec(
+        server,
+        26379,
+        Path::new("DATA"),
+        &[("b", MonitoredDeployment { port: 7010, ..monitor.clone() }), ("a", monitor)],
+    );
     let bin = TempDir::new().unwrap();
 
     for shell in shells() {
@@ -212,8 +219,8 @@ fn files_are_merged_by_every_awk() {
             let _ = std::fs::remove_file(bin.path().join("awk"));
             std::os::unix::fs::symlink(tool(awk), bin.path().join("awk")).unwrap();
             let mut script = StartScript::new(shell, &text, "sentinels-main", "here-26379");
-            script.set("AUTH", "p");
-            script.set("PATH", &format!("{}:{}", bin.path().display(), std::env::var("PATH").unwrap()));
+            script.set_env("AUTH", "p");
+            script.set_env("PATH", &format!("{}:{}", bin.path().display(), std::env::var("PATH").unwrap()));
             let old = b"port 1\nsentinel monitor a 10.0.0.9 7001 9\r\nSENTINEL myid 00ff\n\
                 sentinel known-replica a 10.0.0.8 7002\nsentinel known-slave a 10.0.0.7 7002\n\
                 sentinel config-epoch a 5\nsentinel leader-epoch a 6\nsentinel known-sentinel a 10.0.0.6 1 ab\n\
@@ -221,9 +228,9 @@ fn files_are_merged_by_every_awk() {
                 sentinel config-epoch gone 5\nuser default on nopass ~* +@all\n# \xff\xc3\nlogfile \"\xe9\"\n";
             let adopted = script.root.path().join("old.conf");
             write(&adopted, old, 0o600);
-            script.set("CACHEWRIGHT_ADOPT", &adopted.display().to_string());
+            script.set_env("CACHEWRIGHT_ADOPT", &adopted.display().to_string());
             script.prepare();
-            let mut lines = script.directive("sentinel.conf", "sentinel");
+            let mut lines = script.directive_values("sentinel.conf", "sentinel");
             // Settings of the whole sentinel are rendered, not merged.
             lines.retain(|line| !line.starts_with(b"deny") && !line.starts_with(b"announce-ip"));
             let lines: Vec<String> = lines.into_iter().map(|line| String::from_utf8(line).unwrap()).collect();

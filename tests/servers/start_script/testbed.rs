@@ -27,8 +27,8 @@ impl AuthMode {
 pub(crate) struct SpecState {
     /// Advanced by each roll-out of a changed spec.
     pub(crate) revision: u32,
-    pub(crate) changed: bool,
-    pub(crate) dropped: bool,
+    pub(crate) maxmemory_changed: bool,
+    pub(crate) directives_removed: bool,
 }
 
 impl SpecState {
@@ -37,7 +37,7 @@ impl SpecState {
     const REVISIONS: u32 = 3;
 
     /// The state before any changes.
-    pub(crate) const FIRST: Self = Self { revision: 0, changed: false, dropped: false };
+    pub(crate) const FIRST: Self = Self { revision: 0, maxmemory_changed: false, directives_removed: false };
 
     pub(crate) fn next_revision(self) -> Self {
         Self { revision: (self.revision + 1) % Self::REVISIONS, ..self }
@@ -64,21 +64,21 @@ impl Testbed {
     }
 
     /// The name of a node's directory.
-    pub(crate) fn node(&self, index: usize) -> String {
+    pub(crate) fn node_name(&self, index: usize) -> String {
         format!("here-{}", self.ports[index].number())
     }
 
-    pub(crate) fn data(&self, index: usize) -> PathBuf {
-        self.root.path().join("data").join(self.node(index))
+    pub(crate) fn data_dir(&self, index: usize) -> PathBuf {
+        self.root.path().join("data").join(self.node_name(index))
     }
 
     /// The directory of a node's rendered files.
-    pub(crate) fn rendered(&self, index: usize) -> PathBuf {
-        self.root.path().join("etc").join(self.node(index))
+    pub(crate) fn rendered_dir(&self, index: usize) -> PathBuf {
+        self.root.path().join("etc").join(self.node_name(index))
     }
 
     pub(crate) fn working_file(&self, index: usize) -> PathBuf {
-        self.data(index).join(format!("{}.conf", self.server.engine.name()))
+        self.data_dir(index).join(format!("{}.conf", self.server.engine.name()))
     }
 
     /// The value of a secret. It has no quotes for servers that lose them when they rewrite their file.
@@ -109,10 +109,10 @@ impl Testbed {
             ),
             AuthMode::Password => String::new(),
         };
-        let memory = if state.changed { "120mb" } else { "100mb" };
+        let memory = if state.maxmemory_changed { "120mb" } else { "100mb" };
         // Long enough to keep connections of a test on a busy machine open.
         let timeout = 600 + state.revision;
-        let dropped = if !state.dropped {
+        let dropped = if !state.directives_removed {
             "slowlog-max-len = 64\nsave = [\"900 7\"]\n"
         } else if (version.0, version.1) == (6, 0) {
             // It has no default save points, and start.sh does not let a primary lose its keys.
@@ -159,7 +159,7 @@ impl Testbed {
         let line = |name: &&str| format!("{name}={}\n", self.secret(name, generation));
         let text: String = SECRETS.iter().map(line).collect();
         for index in 0..2 {
-            write(&self.data(index).join("secrets.env"), text.as_bytes(), 0o600);
+            write(&self.data_dir(index).join("secrets.env"), text.as_bytes(), 0o600);
         }
     }
 }

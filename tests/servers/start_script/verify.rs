@@ -37,7 +37,12 @@ pub(crate) fn users(instance: &RunningServer) -> Users {
 
 /// What a server reports after its first start with this variant of the spec, with the directories and passwords of
 /// `testbed`.
-pub(crate) fn fresh(testbed: &Testbed, state: SpecState, generation: u32, index: usize) -> Observed {
+pub(crate) fn first_start_state(
+    testbed: &Testbed,
+    state: SpecState,
+    generation: u32,
+    index: usize,
+) -> Observed {
     type Key = (String, AuthMode, SpecState);
     type Cell = Arc<OnceLock<[Observed; 2]>>;
     static FRESH: Mutex<BTreeMap<Key, Cell>> = Mutex::new(BTreeMap::new());
@@ -73,7 +78,8 @@ fn start_fresh(testbed: &Testbed, index: usize) -> Observed {
         AuthMode::Password => (None, "REPLICA_PASSWORD"),
     };
     let socket = std::net::SocketAddrV4::new(std::net::Ipv4Addr::LOCALHOST, testbed.ports[index].number());
-    let launch = testbed.server.launch().via_script(testbed.rendered(index).join("start.sh")).at(socket);
+    let launch =
+        testbed.server.launch().via_script(testbed.rendered_dir(index).join("start.sh")).listening_at(socket);
     let instance = launch.login(user, &testbed.secret(name, 0)).start();
     let observed = Observed { settings: instance.config_get_all(), users: users(&instance) };
     let placeholders = placeholders(testbed, 0);
@@ -92,7 +98,7 @@ fn placeholders(testbed: &Testbed, generation: u32) -> Vec<(String, String)> {
     }
     placeholders.push((testbed.root.path().display().to_string(), "<root>".into()));
     for index in 0..testbed.ports.len() {
-        placeholders.push((testbed.node(index), format!("<node {index}>")));
+        placeholders.push((testbed.node_name(index), format!("<node {index}>")));
     }
     placeholders
 }
@@ -114,8 +120,8 @@ pub(crate) fn same_settings(
 
 /// Checks that the server replicates from `primary_port`, or is a primary if that is `None`.
 pub(crate) fn role(instance: &RunningServer, primary_port: Option<u16>) -> Outcome {
-    let is_replica = instance.info("role").as_deref() == Some("slave");
-    let port = instance.info("master_port").and_then(|port| port.parse().ok());
+    let is_replica = instance.info_field("role").as_deref() == Some("slave");
+    let port = instance.info_field("master_port").and_then(|port| port.parse().ok());
     if is_replica == primary_port.is_some() && port == primary_port {
         return Ok(());
     }
@@ -141,8 +147,8 @@ pub(crate) fn passwords(testbed: &Testbed, instance: &RunningServer, generation:
 }
 
 /// No files are readable for others, and there are no leftovers.
-pub(crate) fn modes(testbed: &Testbed, index: usize) -> Outcome {
-    let data = testbed.data(index);
+pub(crate) fn file_modes(testbed: &Testbed, index: usize) -> Outcome {
+    let data = testbed.data_dir(index);
     let mut errors = Vec::new();
     let mut check = |path: &std::path::Path, is_good: &dyn Fn(u32) -> bool| match std::fs::metadata(path) {
         Ok(found) => {

@@ -9,10 +9,10 @@ use cachewright::model::{Deployment, Node};
 
 use super::compare_all;
 use super::specs::TlsSpec;
+use crate::support::local_fleet::LocalFleet;
 use crate::support::passwords::Passwords;
 use crate::support::running_server::{RunningServer, command};
 use crate::support::servers::{Server, Servers, Version};
-use crate::support::site::Site;
 use crate::support::tls::{Certificates, TlsClient};
 
 /// Clients with the authority's certificate, without one, and with one from another authority, in this order.
@@ -20,7 +20,7 @@ struct Clients([TlsClient; 3]);
 
 impl Clients {
     /// Which of them are accepted on a port.
-    fn served(&self, instance: &RunningServer, port: u16) -> [bool; 3] {
+    fn accepted_on_port(&self, instance: &RunningServer, port: u16) -> [bool; 3] {
         self.0.each_ref().map(|client| {
             instance
                 .connect_tls(port, client)
@@ -37,30 +37,39 @@ fn clients_are_accepted_as_declared() {
     let other = Certificates::generate();
     let clients = Clients([
         certificates.client(),
-        certificates.anonymous(),
+        certificates.client_without_cert(),
         certificates.client_with_cert_from(&other),
     ]);
     for server in Servers::with_tls() {
         let mut spec = TlsSpec::new(server, &certificates);
-        let port = spec.ports(6);
+        let port = spec.reserve_ports(6);
         let standalone_keys =
             |number: u16| format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n", port + number);
         let dir = certificates.ca_dir();
-        spec.deployment("silent", &(standalone_keys(0) + &spec.tls("")));
-        spec.deployment("required", &(standalone_keys(1) + &spec.tls(", auth-clients = \"required\"")));
-        let table = spec.tls_without_ca(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
+        spec.add_deployment("silent", &(standalone_keys(0) + &spec.tls_table("")));
+        spec.add_deployment(
+            "required",
+            &(standalone_keys(1) + &spec.tls_table(", auth-clients = \"required\"")),
+        );
+        let table = spec.tls_table_without_ca(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
         // Redis 6.0 only has yes and no.
         let supports_optional = server.version >= Version(6, 2, 0);
         if supports_optional {
-            spec.deployment("optional", &(standalone_keys(2) + &table));
+            spec.add_deployment("optional", &(standalone_keys(2) + &table));
         } else {
             let mut refused = TlsSpec::new(server, &certificates);
-            refused.deployment("optional", &(standalone_keys(2) + &table));
+            refused.add_deployment("optional", &(standalone_keys(2) + &table));
             let reason = refused.render_error();
             assert!(reason.contains("`tls-auth-clients` would be `optional`"), "{server}: {reason}");
         }
-        spec.deployment("none", &(standalone_keys(3) + &spec.tls_without_ca("auth-clients = \"no\"")));
-        spec.deployment("beside", &(standalone_keys(4) + &spec.tls(&format!(", port = {}", port + 5))));
+        spec.add_deployment(
+            "none",
+            &(standalone_keys(3) + &spec.tls_table_without_ca("auth-clients = \"no\"")),
+        );
+        spec.add_deployment(
+            "beside",
+            &(standalone_keys(4) + &spec.tls_table(&format!(", port = {}", port + 5))),
+        );
         let fleet = spec.render();
         for deployment in &fleet.model.deployments {
             let instance = start(&fleet, server, deployment);
@@ -71,7 +80,7 @@ fn clients_are_accepted_as_declared() {
                 _ => (instance.port(), [true, false, false]),
             };
             let name = &deployment.name.value;
-            assert_eq!(clients.served(&instance, tls_port), served, "{server}, {name}");
+            assert_eq!(clients.accepted_on_port(&instance, tls_port), served, "{server}, {name}");
             assert_eq!(accepts_plaintext(&instance), name == "beside", "{server}, {name}");
         }
         assert_eq!(fleet.model.deployments.len(), if supports_optional { 5 } else { 4 });
@@ -84,17 +93,17 @@ fn clients_are_accepted_as_declared() {
 #[ignore = "needs servers: run scripts/test"]
 fn keys_can_have_a_password() {
     let certificates = Arc::new(Certificates::generate());
-    let key = certificates.protected_key(&Passwords::default().value(&key_password()));
+    let key = certificates.encrypted_key(&Passwords::default().value(&key_password()));
     for server in Servers::with_tls() {
         let mut spec = TlsSpec::new(server, &certificates);
-        let port = spec.ports(1);
+        let port = spec.reserve_ports(1);
         let (cert, ca_cert) = (certificates.cert(), certificates.ca_cert());
         let table = format!(
             "tls = {{ cert-file = {cert:?}, key-file = {key:?}, key-file-password = {{ env = \"KEY\" }}, \
              ca-cert-file = {ca_cert:?} }}"
         );
         let placement = format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n");
-        spec.deployment("protected", &(placement + &table));
+        spec.add_deployment("protected", &(placement + &table));
         if server.version < Version(6, 2, 2) {
             let reason = spec.render_error();
             assert!(reason.contains("`tls.key-file-password` needs Redis 6.2.2"), "{server}: {reason}");
@@ -114,7 +123,7 @@ fn key_password() -> cachewright::spec::SecretRef {
 
 /// Starts the only node of a deployment, and compares it with the model.
 #[track_caller]
-fn start(fleet: &Site, server: &Server, deployment: &Deployment) -> RunningServer {
+fn start(fleet: &LocalFleet, server: &Server, deployment: &Deployment) -> RunningServer {
     let node: &Node = &deployment.nodes[0];
     let instances = [fleet.launch(server, deployment, node).start()];
     compare_all(fleet, deployment, &instances);
@@ -124,7 +133,7 @@ fn start(fleet: &Site, server: &Server, deployment: &Deployment) -> RunningServe
 
 /// Whether its port responds without TLS.
 fn accepts_plaintext(instance: &RunningServer) -> bool {
-    let mut stream = TcpStream::connect(instance.socket()).unwrap();
+    let mut stream = TcpStream::connect(instance.socket_addr()).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     stream.write_all(b"PING\r\n").unwrap();
     let mut reply = [0; 64];

@@ -9,10 +9,10 @@ use super::specs::TlsSpec;
 use super::{compare_all, three_servers_with_tls};
 use crate::support::failover::fail_over;
 use crate::support::fleet::{wait_for_cluster, wait_for_replica};
+use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
 use crate::support::passwords::Passwords;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
-use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::tls::Certificates;
 use crate::support::wait;
 
@@ -26,12 +26,12 @@ fn replication_works_over_tls() {
     in_parallel(Servers::with_tls(), |server| {
         for has_plain_port in HAS_PLAIN_PORT {
             let mut spec = TlsSpec::new(server, &certificates);
-            let (port, tls_port) = (spec.ports(1), spec.ports(1));
+            let (port, tls_port) = (spec.reserve_ports(1), spec.reserve_ports(1));
             let extra = if has_plain_port { format!(", port = {tls_port}") } else { String::new() };
             let placement = format!(
                 "topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n"
             );
-            spec.deployment("copies", &(placement + &spec.tls(&extra)));
+            spec.add_deployment("copies", &(placement + &spec.tls_table(&extra)));
             let fleet = spec.render();
             let deployment = &fleet.model.deployments[0];
             let instances = start_all(&fleet, server, deployment);
@@ -41,7 +41,11 @@ fn replication_works_over_tls() {
             for replica in &instances[1..] {
                 wait_for_replica(replica);
                 let link = if has_plain_port { tls_port } else { port };
-                assert_eq!(replica.info("master_port"), Some(link.to_string()), "{server}: the TLS port");
+                assert_eq!(
+                    replica.info_field("master_port"),
+                    Some(link.to_string()),
+                    "{server}: the TLS port"
+                );
                 wait::until("the key exists", || replica.command(&["EXISTS", "key"]) == redis::Value::Int(1));
             }
             bootstrap(&fleet, server, "copies", "nothing was changed");
@@ -56,14 +60,14 @@ fn sentinels_fail_over_with_tls() {
     let certificates = Arc::new(Certificates::generate());
     in_parallel(three_servers_with_tls(), |server| {
         let mut spec = TlsSpec::new(server, &certificates);
-        let port = spec.ports(1);
+        let port = spec.reserve_ports(1);
         let keys = format!(
             "topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n\
              sentinel = {{ set = \"main\", quorum = 2, down-after-milliseconds = 2000, failover-timeout = 10000 }}\n"
         );
-        spec.deployment("sessions", &(keys + &spec.tls("")));
-        spec.users("sessions");
-        spec.sentinels(&spec.tls(""));
+        spec.add_deployment("sessions", &(keys + &spec.tls_table("")));
+        spec.add_users("sessions");
+        spec.add_sentinel_set(&spec.tls_table(""));
         fail_over(&spec.render(), server, "sessions");
         println!("{server}: a sentinel set failed over by TLS");
     });
@@ -82,14 +86,14 @@ fn a_cluster_forms_over_tls() {
 /// Forms a cluster of six nodes whose bus uses TLS, and tests it.
 fn form_cluster(server: &Server, certificates: &Arc<Certificates>, users: bool, has_plain_port: bool) {
     let mut spec = TlsSpec::new(server, certificates);
-    let (port, tls_port) = (spec.ports(2), spec.ports(2));
+    let (port, tls_port) = (spec.reserve_ports(2), spec.reserve_ports(2));
     let placement = format!(
         "topology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nport = {port}\n"
     );
     let extra = if has_plain_port { format!(", port = {tls_port}") } else { String::new() };
-    spec.deployment("catalog", &(placement + &spec.tls(&extra)));
+    spec.add_deployment("catalog", &(placement + &spec.tls_table(&extra)));
     if users {
-        spec.users("catalog");
+        spec.add_users("catalog");
     }
     let fleet = spec.render();
     let deployment = &fleet.model.deployments[0];
@@ -98,7 +102,7 @@ fn form_cluster(server: &Server, certificates: &Arc<Certificates>, users: bool, 
     bootstrap(&fleet, server, "catalog", "the cluster is formed");
     wait_for_cluster(&instances);
     let replicas: Vec<&RunningServer> =
-        instances.iter().filter(|node| node.info("role").as_deref() == Some("slave")).collect();
+        instances.iter().filter(|node| node.info_field("role").as_deref() == Some("slave")).collect();
     assert_eq!(replicas.len(), 3, "{server}");
     replicas.into_iter().for_each(wait_for_replica);
     assert_eq!(count_accepted_keys(&instances), 30, "{server}: each key is somewhere");
@@ -123,7 +127,7 @@ fn count_accepted_keys(instances: &[RunningServer]) -> usize {
 
 /// Runs the script of a deployment, as the user of the harness if there are users. It must succeed and print this.
 #[track_caller]
-fn bootstrap(fleet: &Site, server: &Server, name: &str, expected: &str) {
+fn bootstrap(fleet: &LocalFleet, server: &Server, name: &str, expected: &str) {
     let deployment = &fleet.model.deployments[0];
     let password = Passwords::default().value(&SecretRef::Env("ADMIN".to_owned()));
     let login = (!deployment.users.is_empty()).then_some((ADMIN, password.as_str()));

@@ -8,9 +8,9 @@ mod specs;
 use std::collections::BTreeSet;
 
 use crate::support::compare;
+use crate::support::local_fleet::LocalFleet;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::site::Site;
 use cachewright::model::Deployment;
 
 /// The oldest and the newest Redis and the newest Valkey with TLS: they differ most.
@@ -28,7 +28,7 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
 
 /// CONFIG GET * of every node matches the model.
 #[track_caller]
-fn compare_all(fleet: &Site, deployment: &Deployment, instances: &[RunningServer]) {
+fn compare_all(fleet: &LocalFleet, deployment: &Deployment, instances: &[RunningServer]) {
     for (node, instance) in deployment.nodes.iter().zip(instances) {
         let compared = compare::config(instance, deployment, node, fleet.passwords.as_ref());
         assert_eq!(

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::local_fleet::{ADMIN, LocalFleet, LocalFleetError};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::Server;
-use crate::support::site::{ADMIN, Site, SiteError};
 use crate::support::spec_files::SpecFiles;
 use crate::support::tls::Certificates;
 
@@ -16,7 +16,7 @@ pub(crate) struct TlsSpec<'s> {
     server: &'s Server,
     certificates: Arc<Certificates>,
     text: String,
-    ports: Vec<Port>,
+    reserve_ports: Vec<Port>,
 }
 
 impl<'s> TlsSpec<'s> {
@@ -24,19 +24,24 @@ impl<'s> TlsSpec<'s> {
     pub(crate) fn new(server: &'s Server, certificates: &Arc<Certificates>) -> Self {
         let text = "format = 1\nname = \"tls\"\n[hosts]\na = { address = \"127.0.0.1\" }\nb = { address = \"127.0.0.2\" }\n\
                     c = { address = \"127.0.0.3\" }\n";
-        Self { server, certificates: Arc::clone(certificates), text: text.to_owned(), ports: Vec::new() }
+        Self {
+            server,
+            certificates: Arc::clone(certificates),
+            text: text.to_owned(),
+            reserve_ports: Vec::new(),
+        }
     }
 
     /// Reserves this number of consecutive ports with their bus ports, and returns the first.
-    pub(crate) fn ports(&mut self, count: usize) -> u16 {
+    pub(crate) fn reserve_ports(&mut self, count: usize) -> u16 {
         let range = Port::reserve_range(count, true);
         let first = range[0].number();
-        self.ports.extend(range);
+        self.reserve_ports.extend(range);
         first
     }
 
     /// Adds a deployment; `keys` are lines of its table.
-    pub(crate) fn deployment(&mut self, name: &str, keys: &str) {
+    pub(crate) fn add_deployment(&mut self, name: &str, keys: &str) {
         let engine = self.server.engine.name();
         let version = self.server.minor();
         writeln!(
@@ -53,7 +58,7 @@ impl<'s> TlsSpec<'s> {
     }
 
     /// Adds users to a deployment: that of the harness, and one that replicas log in as.
-    pub(crate) fn users(&mut self, name: &str) {
+    pub(crate) fn add_users(&mut self, name: &str) {
         let engine = self.server.engine.name();
         writeln!(
             self.text,
@@ -64,8 +69,8 @@ impl<'s> TlsSpec<'s> {
     }
 
     /// Adds the sentinel set `main`.
-    pub(crate) fn sentinels(&mut self, tls: &str) {
-        let (engine, version, port) = (self.server.engine.name(), self.server.minor(), self.ports(1));
+    pub(crate) fn add_sentinel_set(&mut self, tls: &str) {
+        let (engine, version, port) = (self.server.engine.name(), self.server.minor(), self.reserve_ports(1));
         writeln!(
             self.text,
             "[sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"a\", \"b\", \"c\"]\nport = {port}\n\
@@ -75,28 +80,28 @@ impl<'s> TlsSpec<'s> {
     }
 
     /// A TLS table with the certificate and its authority.
-    pub(crate) fn tls(&self, extra: &str) -> String {
+    pub(crate) fn tls_table(&self, extra: &str) -> String {
         let ca_cert = self.certificates.ca_cert();
-        self.tls_without_ca(&format!("ca-cert-file = {ca_cert:?}{extra}"))
+        self.tls_table_without_ca(&format!("ca-cert-file = {ca_cert:?}{extra}"))
     }
 
     /// A TLS table with the certificate.
-    pub(crate) fn tls_without_ca(&self, extra: &str) -> String {
+    pub(crate) fn tls_table_without_ca(&self, extra: &str) -> String {
         let (cert, key) = (self.certificates.cert(), self.certificates.key());
         format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, {extra} }}")
     }
 
     /// Checks and renders it, and writes every file where its server expects it.
-    fn try_render(&self) -> Result<Site, SiteError> {
+    fn try_render(&self) -> Result<LocalFleet, LocalFleetError> {
         let path = Path::new("tls.toml");
-        let spec_files = SpecFiles::default().with(path, self.text.clone());
-        let fleet = Site::render(&spec_files, path, Some(Passwords::default()))?;
+        let spec_files = SpecFiles::default().with_file(path, self.text.clone());
+        let fleet = LocalFleet::render(&spec_files, path, Some(Passwords::default()))?;
         Ok(fleet.with_certificates(&self.certificates))
     }
 
     /// Like [`Self::try_render`], but panics on errors.
     #[track_caller]
-    pub(crate) fn render(&self) -> Site {
+    pub(crate) fn render(&self) -> LocalFleet {
         self.try_render().unwrap_or_else(|reason| panic!("{}: {reason}\n{}", self.server, self.text))
     }
 

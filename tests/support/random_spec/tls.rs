@@ -31,7 +31,7 @@ pub(crate) fn tables(
     let mut keys = vec![format!("cert-file = {:?}", certificates.cert())];
     // `tls-key-file-pass` and `tls-auth-clients optional` came with 6.2.
     if since(Version::new(6, 2, 2)) && random.one_in(3) {
-        keys.push(format!("key-file = {:?}", certificates.protected_key("secret-of-env:KEY")));
+        keys.push(format!("key-file = {:?}", certificates.encrypted_key("secret-of-env:KEY")));
         keys.push("key-file-password = { env = \"KEY\" }".to_owned());
     } else {
         keys.push(format!("key-file = {:?}", certificates.key()));

@@ -1,8 +1,8 @@
 //! Valid values of a directive, generated only from the facts in the catalog, in the syntax of specs.
 
 use cachewright::servers::catalog::{
-    Directive, DirectiveFacts, EnumWord, NumericRange, SettingOwner, SpecialSyntax, Target, ValueKind,
-    Visibility, WithoutFeature,
+    ConfigGetVisibility, Directive, DirectiveFacts, EnumWord, MissingFeatureBehavior, NumericRange,
+    SettingOwner, SpecialSyntax, Target, ValueKind,
 };
 
 use crate::support::random::Random;
@@ -77,9 +77,10 @@ pub(crate) fn line(directive: &'static Directive, target: &Target, random: &mut 
     let same_in_all_patches =
         directive.within(target.versions).count() == 1 && facts.covers(target.versions.last);
     let is_in_build = |facts: &DirectiveFacts| {
-        facts.needs.is_none_or(|f| target.build.has(f)) || facts.without_feature == WithoutFeature::OffOnly
+        facts.needs.is_none_or(|f| target.build.has(f))
+            || facts.without_feature == MissingFeatureBehavior::OffOnly
     };
-    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias);
+    let shown = matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias);
     let excluded =
         EXCLUDED.iter().any(|(name, _)| *name == directive.name) || needs_certificates(directive.name);
     if !same_in_all_patches
@@ -120,11 +121,11 @@ fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Rando
         ValueKind::Bool if off_only => "false".to_owned(),
         ValueKind::Bool => (*random.pick(&["true", "false", "\"yes\"", "\"NO\""])).to_owned(),
         ValueKind::Enum(words) => {
-            let words = usable(words, target);
+            let words = supported_words(words, target);
             let word = random.pick(&words);
             if random.one_in(3) { quoted(&word.to_uppercase()) } else { quoted(word) }
         }
-        ValueKind::Flags(words) => flags(&usable(words, target), random),
+        ValueKind::Flags(words) => flags(&supported_words(words, target), random),
         ValueKind::Integer(numeric) => {
             let (min, max) = bounds(numeric);
             // Redis before 6.2.2 crashes on a frequency of 0 or above 1000.
@@ -158,7 +159,7 @@ fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Rando
 }
 
 /// The words of an enumeration that the build supports.
-fn usable(words: &[EnumWord], target: &Target) -> Vec<&'static str> {
+fn supported_words(words: &[EnumWord], target: &Target) -> Vec<&'static str> {
     words
         .iter()
         .filter(|word| word.needs.is_none_or(|feature| target.build.has(feature)))

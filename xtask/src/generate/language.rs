@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use cachewright::spec::shape::{Field, Form, Presence, Record, Scalar, Shape, Words, join_doc_lines};
+use cachewright::spec::shape::{
+    Field, Keywords, Presence, Record, Scalar, ScalarSyntax, Shape, join_doc_lines,
+};
 use cachewright::spec::{EXTENDS, Spec, UNSET};
 
 pub(super) fn markdown() -> String {
@@ -84,46 +86,46 @@ impl Outline {
     fn collect() -> Self {
         let mut outline = Outline::default();
         outline.sections.push(Section { record: Spec::RECORD, paths: Vec::new(), kind: SectionKind::Root });
-        outline.fields(Spec::RECORD, "");
+        outline.visit_fields(Spec::RECORD, "");
         outline.scalars.sort_by_key(|scalar| scalar.name);
         outline
     }
 
-    fn fields(&mut self, record: &'static Record, path: &str) {
+    fn visit_fields(&mut self, record: &'static Record, path: &str) {
         for field in record.fields {
             let path = if path.is_empty() { field.key.to_owned() } else { format!("{path}.{}", field.key) };
-            self.shape(&(field.shape)(), &path);
+            self.visit_shape(&(field.shape)(), &path);
         }
     }
 
-    fn shape(&mut self, shape: &Shape, path: &str) {
+    fn visit_shape(&mut self, shape: &Shape, path: &str) {
         match shape {
-            Shape::Record(record) => self.record(record, SectionKind::Plain, path),
-            Shape::OneKey(record) => self.record(record, SectionKind::OneKey, path),
+            Shape::Record(record) => self.visit_record(record, SectionKind::Plain, path),
+            Shape::ExactlyOneKey(record) => self.visit_record(record, SectionKind::OneKey, path),
             Shape::WithSentinelSettings(record) => {
-                self.record(record, SectionKind::WithSentinelSettings, path);
+                self.visit_record(record, SectionKind::WithSentinelSettings, path);
             }
-            Shape::List(item) => self.shape(item, path),
-            Shape::Names(item) => self.shape(item, &format!("{path}.NAME")),
-            Shape::Lints(item) => self.shape(item, &format!("{path}.RULE")),
-            Shape::Either(shapes) => shapes.iter().for_each(|shape| self.shape(shape, path)),
+            Shape::List(item) => self.visit_shape(item, path),
+            Shape::NameMap(item) => self.visit_shape(item, &format!("{path}.NAME")),
+            Shape::Lints(item) => self.visit_shape(item, &format!("{path}.RULE")),
+            Shape::AnyOf(shapes) => shapes.iter().for_each(|shape| self.visit_shape(shape, path)),
             Shape::Scalar(scalar) => {
                 let is_listed = self.scalars.iter().any(|other| other.name == scalar.name);
-                if !is_listed && !matches!(scalar.forms, [Form::Integer(min, max)] if min == max) {
+                if !is_listed && !matches!(scalar.forms, [ScalarSyntax::Integer(min, max)] if min == max) {
                     self.scalars.push(scalar);
                 }
             }
-            Shape::Words(_) | Shape::Config | Shape::KernelSettings => {}
+            Shape::Keywords(_) | Shape::Config | Shape::KernelSettings => {}
         }
     }
 
-    fn record(&mut self, record: &'static Record, kind: SectionKind, path: &str) {
+    fn visit_record(&mut self, record: &'static Record, kind: SectionKind, path: &str) {
         match self.sections.iter_mut().find(|section| std::ptr::eq(section.record, record)) {
             Some(section) if section.paths.iter().any(|other| other == path) => return,
             Some(section) => section.paths.push(path.to_owned()),
             None => self.sections.push(Section { record, paths: vec![path.to_owned()], kind }),
         }
-        self.fields(record, path);
+        self.visit_fields(record, path);
     }
 }
 
@@ -135,7 +137,7 @@ fn heading(record: &Record) -> String {
 
 /// A record's name without its article.
 fn bare_name(record: &Record) -> &str {
-    let name = record.what;
+    let name = record.expecting;
     name.strip_prefix("a ").or_else(|| name.strip_prefix("an ")).unwrap_or(name)
 }
 
@@ -160,32 +162,36 @@ fn field_type(field: &Field) -> String {
 fn describe_type(shape: &Shape) -> String {
     match shape {
         Shape::Scalar(scalar) => match scalar.forms {
-            [Form::Integer(min, max)] if *min == *max => min.to_string(),
-            [Form::Integer(min, max)] if *min > i64::MIN => format!("{}, {min} to {max}", scalar.name),
+            [ScalarSyntax::Integer(min, max)] if *min == *max => min.to_string(),
+            [ScalarSyntax::Integer(min, max)] if *min > i64::MIN => {
+                format!("{}, {min} to {max}", scalar.name)
+            }
             _ => scalar.name.to_owned(),
         },
-        Shape::Words(words) => enum_values(words),
-        Shape::Record(record) | Shape::OneKey(record) | Shape::WithSentinelSettings(record) => link(record),
+        Shape::Keywords(words) => enum_values(words),
+        Shape::Record(record) | Shape::ExactlyOneKey(record) | Shape::WithSentinelSettings(record) => {
+            link(record)
+        }
         Shape::List(item) => format!("list of: {}", describe_type(item)),
-        Shape::Names(item) => format!("table of names, each: {}", describe_type(item)),
+        Shape::NameMap(item) => format!("table of names, each: {}", describe_type(item)),
         Shape::Lints(item) => {
             format!("table of [rules and groups](rules/README.md), each: {}", describe_type(item))
         }
         Shape::Config => "table of [settings](#settings)".to_owned(),
         Shape::KernelSettings => "table of names, each: integer or string".to_owned(),
-        Shape::Either(shapes) => shapes.iter().map(describe_type).collect::<Vec<_>>().join("; or "),
+        Shape::AnyOf(shapes) => shapes.iter().map(describe_type).collect::<Vec<_>>().join("; or "),
     }
 }
 
-fn enum_values(words: &Words) -> String {
-    words.words.iter().map(|(word, _)| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", ")
+fn enum_values(words: &Keywords) -> String {
+    words.keywords.iter().map(|(word, _)| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", ")
 }
 
 /// The description of a key, followed by that of each enum value.
 fn description(field: &Field) -> String {
     let mut text = join_doc_lines(field.doc);
-    if let Shape::Words(words) = (field.shape)() {
-        for (word, doc) in words.words {
+    if let Shape::Keywords(words) = (field.shape)() {
+        for (word, doc) in words.keywords {
             let _ = write!(text, "<br>`{word}`: {}", join_doc_lines(doc));
         }
     }

@@ -54,7 +54,7 @@ fn page(rule: &Rule) -> Result<String> {
     let (before, rest) =
         body.rsplit_once("```text\n").context("no `text` code block for the example's output")?;
     let (_, after) = rest.split_once("```\n").context("unclosed code block")?;
-    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", example_output(&rule.failing())))
+    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", example_output(&rule.failing_example())))
 }
 
 fn describe_level(rule: &Rule) -> String {

@@ -13,7 +13,7 @@ const HASH: &str = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f0
 pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -> Result<(), ClientError> {
     let (engine, version) = (report.identity.engine, report.identity.version);
     let mut compare = |subject: &str, expected: &str, found: &str| {
-        report.differs(Aspect::AclRules, subject, expected, found);
+        report.record_if_different(Aspect::AclRules, subject, expected, found);
     };
     for rule in acl::rules(engine) {
         let exists = rule.since <= version;
@@ -50,7 +50,12 @@ pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -
     } else {
         SanitizePrinted::Never
     };
-    report.differs(Aspect::AclRules, "sanitize-payload in ACL LIST", behaviour.sanitize_printed, printed);
+    report.record_if_different(
+        Aspect::AclRules,
+        "sanitize-payload in ACL LIST",
+        behaviour.sanitize_printed,
+        printed,
+    );
     Ok(())
 }
 
@@ -91,7 +96,7 @@ fn create_user(server: &mut RedisClient, rules: &[String]) -> Result<Option<Stri
         Err(ClientError::Rejected(_)) => return Ok(None),
         Err(failure) => return Err(failure),
     }
-    let lines = server.strings(&["ACL", "LIST"])?;
+    let lines = server.query_strings(&["ACL", "LIST"])?;
     let prefix = format!("user {TEST_USER} ");
     Ok(lines.into_iter().find_map(|line| line.strip_prefix(&prefix).map(str::to_owned)))
 }

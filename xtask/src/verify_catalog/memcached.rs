@@ -5,7 +5,7 @@ use cachewright::learn::{Aspect, CatalogComparison};
 use cachewright::live::ClientError;
 use cachewright::live::memcached::MemcachedClient;
 use cachewright::servers::catalog::memcached::{StatFormat, options};
-use cachewright::servers::value::printed_option;
+use cachewright::servers::value::option_value_to_stat;
 
 /// Runtime commands that do not take exactly one number.
 const NON_NUMERIC_COMMANDS: [&str; 5] =
@@ -23,17 +23,17 @@ pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, ClientEr
         let Some(actual) = rows.get(stat.name) else {
             // Rows of features that were not compiled in are missing.
             if facts.build.or(stat.build).is_none() {
-                report.differs(Aspect::Names, option.name, Some(stat.name), None);
+                report.record_if_different(Aspect::Names, option.name, Some(stat.name), None);
             }
             continue;
         };
-        report.differs(Aspect::Names, option.name, Some(stat.name), Some(stat.name));
+        report.record_if_different(Aspect::Names, option.name, Some(stat.name), Some(stat.name));
         // A negated option shares the row of its positive form. Addresses and ports were set at startup.
         if facts.negates.is_none()
             && !["listen", "port", "udp-port"].contains(&option.name)
-            && let Some(printed) = printed_option(facts, None)
+            && let Some(printed) = option_value_to_stat(facts, None)
         {
-            report.differs(Aspect::Defaults, option.name, printed.as_str(), actual);
+            report.record_if_different(Aspect::Defaults, option.name, printed.as_str(), actual);
         }
         let runtime_command = facts
             .runtime
@@ -52,7 +52,7 @@ pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, ClientEr
                 Err(ClientError::Rejected(_)) => false,
                 Err(failure) => return Err(failure),
             };
-            report.differs(Aspect::Runtime, &line, true, accepted);
+            report.record_if_different(Aspect::Runtime, &line, true, accepted);
         }
     }
     Ok(report)

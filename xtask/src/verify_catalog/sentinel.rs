@@ -16,30 +16,30 @@ const PRIMARY_NAME: &str = "unreachable";
 pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -> Result<(), ClientError> {
     let (engine, version) = (report.identity.engine, report.identity.version);
     let mut compare = |subject: &str, expected: &str, found: &str| {
-        report.differs(Aspect::Sentinel, subject, expected, found);
+        report.record_if_different(Aspect::Sentinel, subject, expected, found);
     };
-    let rows = match server.pairs(&["SENTINEL", "CONFIG", "GET", "*"]) {
+    let rows = match server.query_map(&["SENTINEL", "CONFIG", "GET", "*"]) {
         Ok(rows) => Some(rows),
         Err(ClientError::Rejected(_)) => None,
         Err(failure) => return Err(failure),
     };
     let has_config = behaviour(engine, version).is_some_and(|behaviour| behaviour.config_command);
-    compare("SENTINEL CONFIG", exists(has_config), exists(rows.is_some()));
+    compare("SENTINEL CONFIG", existence_label(has_config), existence_label(rows.is_some()));
     let mut rows = rows.unwrap_or_default();
     // Nothing listens on port 1, and one Sentinel alone never reaches the quorum.
     server.command(&["SENTINEL", "MONITOR", PRIMARY_NAME, "127.0.0.1", "1", "2"])?;
-    let primary = server.pairs(&["SENTINEL", "MASTER", PRIMARY_NAME])?;
+    let primary = server.query_map(&["SENTINEL", "MASTER", PRIMARY_NAME])?;
 
     for directive in directives(engine) {
         let Some(facts) = directive.at(version) else { continue };
         let name = facts.name;
         if directive.scope == SentinelScope::Global {
             let found = rows.remove(name);
-            compare(name, exists(facts.config_set && has_config), exists(found.is_some()));
+            compare(name, existence_label(facts.config_set && has_config), existence_label(found.is_some()));
             if let Some(value) = found {
                 compare(name, facts.default.unwrap_or(&value), &value);
                 let is_settable = is_known_option(server, &["SENTINEL", "CONFIG", "SET", name, &value])?;
-                compare(name, exists(true), exists(is_settable));
+                compare(name, existence_label(true), existence_label(is_settable));
             }
             continue;
         }
@@ -51,7 +51,7 @@ pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -
         let mut command = vec!["SENTINEL", "SET", PRIMARY_NAME, option];
         command.extend(values.iter().map(String::as_str));
         let can_be_set = facts.sentinel_set.is_some();
-        compare(name, exists(can_be_set), exists(is_known_option(server, &command)?));
+        compare(name, existence_label(can_be_set), existence_label(is_known_option(server, &command)?));
         // Only test below the minimum: for some options, SENTINEL SET rejects values that the file accepts.
         if let Some(SentinelArgKind::Atoi(numeric)) = facts.args.last().map(|arg| arg.kind)
             && can_be_set
@@ -64,7 +64,7 @@ pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -
     }
     // The remaining rows must be redis.conf directives, such as `loglevel`.
     for name in rows.keys().filter(|name| cachewright::servers::catalog::directive(engine, name).is_none()) {
-        compare(name, exists(false), exists(true));
+        compare(name, existence_label(false), existence_label(true));
     }
     Ok(())
 }
@@ -98,6 +98,6 @@ fn is_known_option(server: &mut RedisClient, command: &[&str]) -> Result<bool, C
     }
 }
 
-fn exists(exists: bool) -> &'static str {
+fn existence_label(exists: bool) -> &'static str {
     if exists { "exists" } else { "does not exist" }
 }

@@ -77,7 +77,7 @@ fn derived_options_can_be_overridden() {
     let compiled = compile_example(&spec("1.6.18", "listen = { override = \"10.0.0.9\" }"), &[]);
     assert!(compiled.diagnostics.is_empty(), "{:?}", compiled.diagnostics);
     let nodes = compiled.model.unwrap().memcached.remove(0).nodes;
-    assert_eq!(nodes[0].overrides.get("listen").unwrap().text(), Some("10.0.0.9"));
+    assert_eq!(nodes[0].overrides.get("listen").unwrap().first_arg(), Some("10.0.0.9"));
 }
 
 /// Findings that follow from a misread value are only reported if the finding about the value itself is silenced.

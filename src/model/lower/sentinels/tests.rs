@@ -4,17 +4,17 @@ use crate::model::{Model, Setting};
 use crate::pipeline::example::compile_example;
 use crate::testing::rule_names;
 
-fn spec(version: &str, set: &str, watch: &str) -> String {
+fn spec(version: &str, set: &str, monitor: &str) -> String {
     format!(
         "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
          [sentinels.main]\nversion = \"{version}\"\nhosts = [\"a\", \"b\"]\n{set}\n\
          [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\nconfig.protected-mode = false\nsurvives = \"nothing\"\nlints.open-server = \"allow\"\n\
-         [redis.s.sentinel]\nset = \"main\"\nquorum = 2\n{watch}\n"
+         [redis.s.sentinel]\nset = \"main\"\nquorum = 2\n{monitor}\n"
     )
 }
 
-fn model(version: &str, set: &str, watch: &str) -> Model {
-    let compiled = compile_example(&spec(version, set, watch), &[]);
+fn model(version: &str, set: &str, monitor: &str) -> Model {
+    let compiled = compile_example(&spec(version, set, monitor), &[]);
     let titles: Vec<_> = compiled.diagnostics.iter().map(|diagnostic| &diagnostic.title).collect();
     assert!(titles.is_empty(), "{titles:?}");
     compiled.model.unwrap()
@@ -25,7 +25,7 @@ fn sentinels_announce_the_address_of_their_host_by_default() {
     let announced = |set: &str| {
         let model = model("7.2", set, "");
         let set = &model.sentinels[0];
-        set.nodes.iter().flat_map(|node| lines(set.globals(node))).collect::<Vec<_>>()
+        set.nodes.iter().flat_map(|node| lines(set.global_directives_for(node))).collect::<Vec<_>>()
     };
     assert_eq!(announced(""), ["announce-ip 10.0.0.1", "announce-ip 10.0.0.2"]);
     assert_eq!(announced("config.announce-ip = \"1.2.3.4\""), ["announce-ip 1.2.3.4", "announce-ip 1.2.3.4"]);
@@ -52,20 +52,20 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
     );
     let names = |node| set.settings(node).map(|setting| setting.name.as_str()).collect::<Vec<_>>();
     assert_eq!(names(&set.nodes[0]), ["bind", "dir", "loglevel", "port"]);
-    assert_eq!(lines(set.global.list()), ["deny-scripts-reconfig yes"]);
-    assert!(set.global.get("sentinel-pass").unwrap().secret().is_some());
+    assert_eq!(lines(set.global_directives.list()), ["deny-scripts-reconfig yes"]);
+    assert!(set.global_directives.get("sentinel-pass").unwrap().secret().is_some());
     let per_node: Vec<_> =
-        set.globals(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
+        set.global_directives_for(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
     assert_eq!(per_node, ["announce-ip", "deny-scripts-reconfig", "sentinel-pass"]);
 }
 
 #[test]
 fn deployment_settings_depend_on_the_version_of_the_sentinels() {
-    let watch = "down-after-milliseconds = 5000\nrename-command = [\"CONFIG c1\", \"SLAVEOF s1\"]";
-    let model = model("7.0", "", watch);
-    let Topology::Sentinel { watch, .. } = &model.deployments[0].topology else { panic!() };
+    let monitor = "down-after-milliseconds = 5000\nrename-command = [\"CONFIG c1\", \"SLAVEOF s1\"]";
+    let model = model("7.0", "", monitor);
+    let Topology::Sentinel { monitor, .. } = &model.deployments[0].topology else { panic!() };
     assert_eq!(
-        lines(watch.settings.list()),
+        lines(monitor.settings.list()),
         ["down-after-milliseconds 5000", "rename-command CONFIG c1", "rename-command SLAVEOF s1"]
     );
 }
@@ -86,7 +86,8 @@ fn each_mistake_is_reported_once() {
         rule_names(&spec("6.2", "", "master-reboot-down-after-period = 5")),
         ["unavailable-directive"]
     );
-    let sentinel_set_errors = |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
+    let sentinel_set_errors =
+        |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
     assert_eq!(sentinel_set_errors("resolve-hostname = true"), ["unknown-directive"]);
     assert_eq!(sentinel_set_errors("parallel-syncs = 2"), ["misplaced-key"]);
     assert_eq!(sentinel_set_errors("port = 26380"), ["derived-by-hand"]);
@@ -99,12 +100,12 @@ fn host_names_need_resolve_hostnames() {
     let with_hostname =
         |version, set| compile_example(&spec(version, set, "").replace("10.0.0.1", "cache-a.example"), &[]);
     let set = with_hostname("7.0", "").model.unwrap().sentinels.remove(0);
-    assert_eq!(lines(set.global.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
+    assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
     assert_eq!(explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
     let old = with_hostname("6.0", "");
     assert!(old.diagnostics.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
-    assert!(old.model.unwrap().sentinels[0].global.is_empty());
+    assert!(old.model.unwrap().sentinels[0].global_directives.is_empty());
 }
 
 #[test]
@@ -118,7 +119,9 @@ fn an_observer_creates_an_acl_file() {
         let file = set.setting(&set.nodes[0], "aclfile").is_some();
         (users, file)
     };
-    let expected = |default_user_passwords: usize| vec![("default".to_owned(), default_user_passwords), ("o".to_owned(), 1)];
+    let expected = |default_user_passwords: usize| {
+        vec![("default".to_owned(), default_user_passwords), ("o".to_owned(), 1)]
+    };
     assert_eq!(users_and_has_aclfile("6.2", ""), (expected(0), true));
     assert_eq!(users_and_has_aclfile("7.2", "config.requirepass = { env = \"P\" }"), (expected(1), true));
     for (version, rest) in [

@@ -134,7 +134,7 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
 /// No name, or one with whitespace. Errors in the rules are part of the result.
 pub(crate) fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::servers::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
-    let Some((name, rules)) = line.args.split_first().filter(|_| line.is("user")) else {
+    let Some((name, rules)) = line.args.split_first().filter(|_| line.has_name("user")) else {
         return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser));
     };
     if has_whitespace_or_nul(&name.value) {
@@ -161,7 +161,7 @@ mod tests {
         let file = AclFile::parse("user default off\r\n\r\n  user app on  >p#w ~app:* \t\r\n");
         assert_eq!(syntax_errors(std::str::from_utf8(file.to_bytes()).unwrap()), []);
         let (index, app) = file.users().nth(1).unwrap();
-        assert_eq!((index, app.name.lossy().as_ref()), (2, "app"));
+        assert_eq!((index, app.name.to_string_lossy().as_ref()), (2, "app"));
         assert_eq!(app.rules.rules.len(), 3);
         assert_eq!(file.bytes(app.rules.rules[1].span), b">p#w");
     }
@@ -212,7 +212,7 @@ mod tests {
         let user = users.next().unwrap().unwrap();
         assert_eq!(user.rules.rules.len(), 3);
         assert_eq!(doc.bytes(user.rules.rules[1].span), b"\">two words\"");
-        assert_eq!(doc.bytes(user.rules.rules[2].inner[1]), b"+get");
+        assert_eq!(doc.bytes(user.rules.rules[2].selector_rule_spans[1]), b"+get");
         assert_eq!(users.next().unwrap().unwrap_err().kind, SyntaxErrorKind::AclNotUser);
         assert_eq!(users.next().unwrap().unwrap_err().kind, SyntaxErrorKind::AclName);
     }

@@ -10,7 +10,7 @@ pub struct SpannedRule {
     /// The span of its word, or of all words of a selector.
     pub span: ByteRange,
     /// For a selector: the span of each of its rules, in order.
-    pub inner: Vec<ByteRange>,
+    pub selector_rule_spans: Vec<ByteRange>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -77,7 +77,9 @@ pub(crate) fn read_words(words: &[Word]) -> ParsedAclRules {
 impl ParsedAclRules {
     fn push_word(&mut self, word: &Word) {
         match AclRule::read(&word.value) {
-            Ok(rule) => self.rules.push(SpannedRule { rule, span: word.span, inner: Vec::new() }),
+            Ok(rule) => {
+                self.rules.push(SpannedRule { rule, span: word.span, selector_rule_spans: Vec::new() });
+            }
             Err(kind) => self.errors.push(SyntaxError::new(word.span, kind)),
         }
     }
@@ -92,7 +94,7 @@ impl ParsedAclRules {
         let mut rules = Vec::new();
         let mut inner = Vec::new();
         for arg in args {
-            let source = text.source(arg.span);
+            let source = text.source_range(arg.span);
             match AclRule::read(&arg.value) {
                 Ok(rule) if rule.is_allowed_in_selector() => {
                     rules.push(rule);
@@ -102,7 +104,7 @@ impl ParsedAclRules {
                 Err(kind) => self.errors.push(SyntaxError::new(source, kind)),
             }
         }
-        self.rules.push(SpannedRule { rule: AclRule::Selector(rules), span, inner });
+        self.rules.push(SpannedRule { rule: AclRule::Selector(rules), span, selector_rule_spans: inner });
     }
 }
 
@@ -142,7 +144,7 @@ mod tests {
             ]
         );
         assert_eq!(read.rules[1].span, ByteRange::new(3, 15));
-        assert_eq!(read.rules[1].inner, [ByteRange::new(4, 8), ByteRange::new(10, 14)]);
+        assert_eq!(read.rules[1].selector_rule_spans, [ByteRange::new(4, 8), ByteRange::new(10, 14)]);
     }
 
     #[test]
@@ -179,7 +181,7 @@ mod tests {
         ];
         let read = read_words(&words);
         assert_eq!(read.rules[0].rule, AclRule::AddPassword(Sensitive(b"two words".to_vec())));
-        assert_eq!(read.rules[1].inner, [ByteRange::new(13, 24); 2]);
+        assert_eq!(read.rules[1].selector_rule_spans, [ByteRange::new(13, 24); 2]);
     }
 
     proptest! {

@@ -121,7 +121,7 @@ impl AclRule {
             [b'~', pattern @ ..] => {
                 read_pattern(pattern).map(|pattern| Self::KeyPattern { read: true, write: true, pattern })
             }
-            [b'%', rest @ ..] => read_permission(rest),
+            [b'%', rest @ ..] => read_key_permission(rest),
             [b'&', pattern @ ..] => read_pattern(pattern).map(Self::Channel),
             [sign @ (b'+' | b'-'), b'@', name @ ..] => {
                 Ok(Self::Category { allow: *sign == b'+', name: read_name(name)? })
@@ -176,7 +176,7 @@ fn read_pattern(pattern: &[u8]) -> Result<Vec<u8>, SyntaxErrorKind> {
     if has_whitespace_or_nul(pattern) { Err(SyntaxErrorKind::AclBlank) } else { Ok(pattern.to_vec()) }
 }
 
-fn read_permission(rest: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
+fn read_key_permission(rest: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
     let tilde = rest.iter().position(|&byte| byte == b'~').ok_or(SyntaxErrorKind::AclKeyPermission)?;
     let (letters, pattern) = rest.split_at(tilde);
     let (read, write) = match letters.to_ascii_uppercase().as_slice() {

@@ -42,15 +42,15 @@ pub struct ConfDirective {
 
 impl ConfDirective {
     /// The name in lower case: servers ignore the case.
-    pub fn key(&self) -> Cow<'_, str> {
-        match self.name.lossy() {
+    pub fn lowercase_name(&self) -> Cow<'_, str> {
+        match self.name.to_string_lossy() {
             Cow::Borrowed(name) if !name.bytes().any(|byte| byte.is_ascii_uppercase()) => Cow::Borrowed(name),
             name => Cow::Owned(name.to_ascii_lowercase()),
         }
     }
 
     /// Whether this is the directive `name` (case-insensitive).
-    pub fn is(&self, name: &str) -> bool {
+    pub fn has_name(&self, name: &str) -> bool {
         self.name.value.eq_ignore_ascii_case(name.as_bytes())
     }
 
@@ -145,7 +145,7 @@ mod tests {
     const MIXED: &[u8] = b"# note\r\n\r\n\tPort  6379 \r\nsave \"900 1\"\x0c\r\nbad \"x\r\n  # c\r\nlast 1";
 
     fn keys(doc: &ConfDoc) -> Vec<String> {
-        doc.directives().map(|(_, directive)| directive.key().into_owned()).collect()
+        doc.directives().map(|(_, directive)| directive.lowercase_name().into_owned()).collect()
     }
 
     #[test]
@@ -166,7 +166,7 @@ mod tests {
         assert_eq!(keys(&doc), ["port", "save", "last"]);
         let (_, port) = doc.directives().next().unwrap();
         assert_eq!(port.name.value, b"Port");
-        assert!(port.is("pORT"));
+        assert!(port.has_name("pORT"));
         assert_eq!(doc.bytes(port.span()), b"Port  6379");
     }
 

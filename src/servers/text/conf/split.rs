@@ -29,7 +29,7 @@ pub struct Arg {
 
 impl Arg {
     /// The value as text. Bytes that are not UTF-8 become U+FFFD.
-    pub fn lossy(&self) -> Cow<'_, str> {
+    pub fn to_string_lossy(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.value)
     }
 }
@@ -59,7 +59,7 @@ pub fn split_args(line: &[u8], offset: u32) -> Result<Vec<Arg>, SyntaxError> {
         if splitter.pos >= line.len() {
             return Ok(args);
         }
-        args.push(splitter.argument()?);
+        args.push(splitter.read_argument()?);
     }
 }
 
@@ -84,7 +84,7 @@ impl Splitter<'_> {
         SyntaxError::new(ByteRange::new(start, end).shifted(self.offset), kind)
     }
 
-    fn argument(&mut self) -> Result<Arg, SyntaxError> {
+    fn read_argument(&mut self) -> Result<Arg, SyntaxError> {
         let start = self.pos;
         let mut value = Vec::new();
         let mut quote = Quote::Bare;
@@ -97,7 +97,7 @@ impl Splitter<'_> {
                         (true, b'"') => Quote::Double,
                         (true, _) => Quote::Single,
                     };
-                    self.quoted(byte, &mut value)?;
+                    self.read_quoted(byte, &mut value)?;
                     break;
                 }
                 _ => {
@@ -110,7 +110,7 @@ impl Splitter<'_> {
     }
 
     /// Reads from an opening to its closing quote, which ends the argument.
-    fn quoted(&mut self, quote: u8, value: &mut Vec<u8>) -> Result<(), SyntaxError> {
+    fn read_quoted(&mut self, quote: u8, value: &mut Vec<u8>) -> Result<(), SyntaxError> {
         let open = self.pos;
         self.pos += 1;
         while let Some(byte) = self.peek(0) {
@@ -142,7 +142,7 @@ impl Splitter<'_> {
             b't' => (b'\t', 2),
             b'b' => (0x08, 2),
             b'a' => (0x07, 2),
-            b'x' => match (self.hex(2), self.hex(3)) {
+            b'x' => match (self.peek_hex_digit(2), self.peek_hex_digit(3)) {
                 (Some(high), Some(low)) => (high * 16 + low, 4),
                 _ => (b'x', 2),
             },
@@ -158,7 +158,7 @@ impl Splitter<'_> {
         }
     }
 
-    fn hex(&self, ahead: usize) -> Option<u8> {
+    fn peek_hex_digit(&self, ahead: usize) -> Option<u8> {
         let digit = char::from(self.peek(ahead)?).to_digit(16)?;
         u8::try_from(digit).ok()
     }

@@ -94,8 +94,8 @@ fn nodes_can_have_other_addresses() {
     let server = server();
     let fixture = Fixture::start(server);
     let [first, second] = [0, 1].map(|index| format!("127.0.0.1:{}", fixture.ports[index].number()));
-    let elsewhere = fixture.file("elsewhere.toml");
-    let text = std::fs::read_to_string(fixture.spec()).unwrap();
+    let elsewhere = fixture.file_path("elsewhere.toml");
+    let text = std::fs::read_to_string(fixture.spec_path()).unwrap();
     // The network in the spec cannot be reached from here.
     std::fs::write(&elsewhere, text.replace("\"127.0.0.1\"", "\"192.0.2.7\"")).unwrap();
     let drift = |args: &[&str]| {
@@ -105,7 +105,7 @@ fn nodes_can_have_other_addresses() {
     };
     let [from_first, from_second] =
         [&first, &second].map(|address| address.replace("127.0.0.1", "192.0.2.7"));
-    let map = fixture.file("tunnels");
+    let map = fixture.file_path("tunnels");
     std::fs::write(&map, format!("# tunnels\n\n{from_first}={first}\n  {from_second} = {second}\n")).unwrap();
     let by_file = drift(&["--via", &format!("@{}", map.display())]);
     let by_args =
@@ -118,7 +118,7 @@ fn nodes_can_have_other_addresses() {
         "{}",
         by_file.out
     );
-    let alone = drift(&["--via", &format!("{from_first}={first}"), &fixture.node(0)]);
+    let alone = drift(&["--via", &format!("{from_first}={first}"), &fixture.node_name(0)]);
     assert!(alone.out.contains(&format!("({from_first} via {first})")), "{}", alone.out);
     let wrong = drift(&["--via", &format!("{first}={first}"), "--via", &format!("{from_first}=x")]);
     assert_eq!(wrong.code, Some(2));
@@ -159,7 +159,7 @@ fn tls_errors_suggest_options() {
         format!("tls-key-file {key}"),
         format!("tls-ca-cert-file {ca}"),
     ];
-    let instance = server.launch().at(format!("127.0.0.1:{number}").parse().unwrap());
+    let instance = server.launch().listening_at(format!("127.0.0.1:{number}").parse().unwrap());
     let instance = instance.lines(lines).tls(own.client()).start();
     let drift = |files: &str, args: &[&str]| {
         std::fs::write(&spec, text(&version_and_build(server), files)).unwrap();
@@ -168,16 +168,19 @@ fn tls_errors_suggest_options() {
         (run.code, run.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
     let client_cert_args = ["--cert", cert.as_str(), "--key", key.as_str()];
-    let args_with_ca_cert = |ca_cert: &str| [&client_cert_args[..], &["--cacert", ca_cert]].concat().join("\n");
+    let args_with_ca_cert =
+        |ca_cert: &str| [&client_cert_args[..], &["--cacert", ca_cert]].concat().join("\n");
     // The suggested `redis-cli` commands use the same TLS options as `drift` did.
     instance.command(&["CONFIG", "SET", "hz", "20"]);
     let (_, out) = drift(&local_files, &["--format", "json"]);
-    let lines = fixes::commands(&out).unwrap();
+    let lines = fixes::commands_in_report(&out).unwrap();
     let tls = format!("--tls --cacert {ca} --cert {cert} --key {key} CONFIG SET");
     assert!(!lines.is_empty() && lines.iter().all(|line| line.contains(&tls)), "{lines:?}");
     fixes::run(server, lines.iter().find(|line| line.ends_with("hz 10")).unwrap());
     assert_eq!(instance.config_get_all()["hz"], "10");
-    for args in [String::new(), args_with_ca_cert(&ca), [&client_cert_args[..], &["--insecure"]].concat().join("\n")] {
+    for args in
+        [String::new(), args_with_ca_cert(&ca), [&client_cert_args[..], &["--insecure"]].concat().join("\n")]
+    {
         let args: Vec<&str> = args.lines().collect();
         let files = if args.is_empty() { local_files.as_str() } else { remote_files };
         let (code, out) = drift(files, &args);
@@ -196,8 +199,9 @@ fn tls_errors_suggest_options() {
     // The certificate must be for the server in the spec, whatever address is used.
     let named = format!("{remote_files}, server-name = \"elsewhere.example.org\"");
     let valid_tls_args = [&["--cacert", &ca], &client_cert_args[..]].concat();
-    let with_args =
-        |extra: &[&'static str]| -> Vec<&str> { valid_tls_args.iter().copied().chain(extra.iter().copied()).collect() };
+    let with_args = |extra: &[&'static str]| -> Vec<&str> {
+        valid_tls_args.iter().copied().chain(extra.iter().copied()).collect()
+    };
     for (files, args) in
         [(remote_files, with_args(&["--sni", "elsewhere.example.org"])), (&named, with_args(&[]))]
     {

@@ -7,7 +7,7 @@ use super::{Fixture, server};
 fn a_baseline_only_accepts_known_drift() {
     let server = server();
     let fixture = Fixture::start(server);
-    let (file, name) = (fixture.file("baseline.toml"), "baseline.toml");
+    let (file, name) = (fixture.file_path("baseline.toml"), "baseline.toml");
     let path = file.to_str().unwrap();
     for instance in &fixture.servers {
         instance.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
@@ -34,12 +34,12 @@ fn a_baseline_only_accepts_known_drift() {
     assert!(run.out.contains("30") && !run.out.contains("2gb"), "{}", run.out);
     let line = 1 + filled.lines().position(|line| line == "subject = \"hz\"").unwrap() - 1;
     assert!(
-        run.err.contains(&format!("{name}:{line}: `hz` is no longer `20` on {}", fixture.node(0))),
+        run.err.contains(&format!("{name}:{line}: `hz` is no longer `20` on {}", fixture.node_name(0))),
         "{}",
         run.err
     );
     // Stale baseline entries are not reported for nodes that were not selected.
-    let run = fixture.drift(&["--baseline", path, &fixture.node(1)]);
+    let run = fixture.drift(&["--baseline", path, &fixture.node_name(1)]);
     assert_eq!((run.code, run.err.as_str()), (Some(0), ""), "{}", run.out);
     // Updating it keeps the reasons of existing differences.
     let run = fixture.drift(&["--write-baseline", path]);

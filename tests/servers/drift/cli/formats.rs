@@ -10,9 +10,9 @@ fn metrics_are_valid_and_zero_without_drift() {
     let server = server();
     let mut fixture = Fixture::start(server);
     fixture.servers[0].command(&["CONFIG", "SET", "hz", "20"]);
-    let series = metrics(&fixture.drift(&["--format", "prometheus"]).out);
+    let series = parse_prometheus_text(&fixture.drift(&["--format", "prometheus"]).out);
     let metric = |name: &str, index: usize, extra: &str| {
-        let node = fixture.node(index).replace("one/", "");
+        let node = fixture.node_name(index).replace("one/", "");
         series[&format!("{name}{{spec=\"drift\",deployment=\"one\",node=\"{node}\"{extra}}}")]
     };
     let differences =
@@ -27,8 +27,8 @@ fn metrics_are_valid_and_zero_without_drift() {
     assert!(series["cachewright_drift_last_run_timestamp_seconds{spec=\"drift\"}"] > 1_700_000_000.0);
     let gone = fixture.servers.remove(1);
     gone.stop();
-    let series = metrics(&fixture.drift(&["--format", "prometheus"]).out);
-    let node = fixture.node(1).replace("one/", "");
+    let series = parse_prometheus_text(&fixture.drift(&["--format", "prometheus"]).out);
+    let node = fixture.node_name(1).replace("one/", "");
     let stopped_series: Vec<(&String, &f64)> =
         series.iter().filter(|(name, _)| name.contains(&node)).collect();
     assert_eq!(stopped_series.len(), 1, "{stopped_series:?}");
@@ -36,7 +36,7 @@ fn metrics_are_valid_and_zero_without_drift() {
 }
 
 /// Reads Prometheus's text format as strictly as its own parser, for the parts that are used here.
-fn metrics(text: &str) -> BTreeMap<String, f64> {
+fn parse_prometheus_text(text: &str) -> BTreeMap<String, f64> {
     assert!(text.ends_with('\n'));
     let mut known = BTreeSet::new();
     let mut series = BTreeMap::new();
@@ -88,11 +88,11 @@ fn annotations_are_at_the_lines_of_the_spec() {
     let server = server();
     let fixture = Fixture::start(server);
     fixture.servers[0].command(&["CONFIG", "SET", "maxmemory", "2gb"]);
-    let text = std::fs::read_to_string(fixture.spec()).unwrap();
+    let text = std::fs::read_to_string(fixture.spec_path()).unwrap();
     let line = 1 + text.lines().position(|line| line.starts_with("maxmemory =")).unwrap();
     let run = fixture.drift(&["--format", "github"]);
     let first = run.out.lines().next().unwrap();
-    let file = fixture.spec().display().to_string();
+    let file = fixture.spec_path().display().to_string();
     assert!(first.starts_with(&format!("::error file={file},line={line},col=")), "{first}");
     assert!(
         first.contains("title=drifted::")

@@ -65,27 +65,28 @@ impl Fixture {
                 std::fs::copy(node.join("users.acl"), data.join("users.acl")).unwrap();
             }
             let file = node.join("redis.conf");
-            let launch = server.launch().file(file).at(format!("127.0.0.1:{number}").parse().unwrap());
+            let launch =
+                server.launch().file(file).listening_at(format!("127.0.0.1:{number}").parse().unwrap());
             fixture.servers.push(launch.login(None, CANARY).start());
         }
         fixture
     }
 
-    fn spec(&self) -> PathBuf {
+    fn spec_path(&self) -> PathBuf {
         self.dir.path().canonicalize().unwrap().join("spec.toml")
     }
 
-    fn file(&self, name: &str) -> PathBuf {
-        self.spec().with_file_name(name)
+    fn file_path(&self, name: &str) -> PathBuf {
+        self.spec_path().with_file_name(name)
     }
 
-    fn node(&self, index: usize) -> String {
+    fn node_name(&self, index: usize) -> String {
         format!("one/a-{}", self.ports[index].number())
     }
 
     fn cachewright(&self, command: &str) -> Command {
         let mut cli = cachewright();
-        cli.arg(command).arg(self.spec()).stdin(Stdio::null());
+        cli.arg(command).arg(self.spec_path()).stdin(Stdio::null());
         cli.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
         cli
     }
@@ -103,9 +104,12 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     let run = fixture.drift(&[]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 2 nodes compared\n"), "{}", run.err);
     assert!(!run.err.contains("security holes"), "{}", run.err);
-    let spec = std::fs::read_to_string(fixture.spec()).unwrap();
-    std::fs::write(fixture.spec(), spec.replace("exposed-version = \"allow\"", "exposed-version = \"warn\""))
-        .unwrap();
+    let spec = std::fs::read_to_string(fixture.spec_path()).unwrap();
+    std::fs::write(
+        fixture.spec_path(),
+        spec.replace("exposed-version = \"allow\"", "exposed-version = \"warn\""),
+    )
+    .unwrap();
     let run = fixture.drift(&[]);
     assert!(
         run.code == Some(0) && run.err.contains("on 2 nodes has serious known security holes"),
@@ -123,7 +127,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
         assert!(run.out.contains(expected), "no {expected}: {}", run.out);
     }
     // The other node has no drift.
-    assert_eq!(fixture.drift(&[&fixture.node(1)]).code, Some(0));
+    assert_eq!(fixture.drift(&[&fixture.node_name(1)]).code, Some(0));
     // Nodes that could not be checked decide the exit code, but drift is still reported.
     let gone = fixture.servers.remove(1);
     gone.stop();
@@ -131,7 +135,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     assert_eq!(run.code, Some(3), "{}", run.out);
     assert!(run.out.contains("512mb") && run.out.contains("could not be checked"), "{}", run.out);
     assert!(run.out.contains("Connection refused"), "{}", run.out);
-    let run = fixture.drift(&[&fixture.node(1)]);
+    let run = fixture.drift(&[&fixture.node_name(1)]);
     assert_eq!(run.code, Some(3), "{}", run.out);
     assert!(!run.out.contains("512mb"), "{}", run.out);
 }
@@ -178,9 +182,9 @@ fn no_dangerous_commands_are_suggested() {
 fn typos_in_selectors_are_reported_before_asking_servers() {
     let server = server();
     let fixture = Fixture::start(server);
-    let typo = fixture.node(0).replace("one/", "on/");
+    let typo = fixture.node_name(0).replace("one/", "on/");
     for (selector, hint) in
-        [(typo.as_str(), fixture.node(0)), ("oen", "one".to_owned()), ("a", "@a".to_owned())]
+        [(typo.as_str(), fixture.node_name(0)), ("oen", "one".to_owned()), ("a", "@a".to_owned())]
     {
         let run = fixture.drift(&[selector]);
         assert_eq!((run.code, run.out.as_str()), (Some(2), ""), "{selector}");

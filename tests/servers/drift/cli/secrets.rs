@@ -37,7 +37,7 @@ fn passwords_are_not_in_any_report() {
             assert!(!all.contains(&secret[..8]) || secret.len() == 64, "{what}: {all}");
         }
     };
-    let baseline = fixture.file("baseline.toml");
+    let baseline = fixture.file_path("baseline.toml");
     fixture.servers[0].command(&["CONFIG", "SET", "masterauth", LIVE]);
     fixture.servers[0].command(&["ACL", "SETUSER", "app", &format!(">{LIVE}")]);
     for format in FORMATS {
@@ -69,7 +69,7 @@ fn passwords_are_not_in_any_report() {
         }
     });
     for format in FORMATS {
-        let args = ["--format", format, "--via", &via, "--timeout", "1s", &fixture.node(0)];
+        let args = ["--format", format, "--via", &via, "--timeout", "1s", &fixture.node_name(0)];
         let run = fixture.drift(&args);
         check("parrot", &run, &[3]);
         // There is no progress bar without a terminal, however long it takes.
@@ -108,7 +108,7 @@ fn secrets_can_come_from_the_file_of_start_sh() {
     let rendered = run_cli(&["render", "spec.toml", "--with-secrets", "-o", "out"]);
     assert_eq!(rendered.code, Some(0), "{}", rendered.err);
     let launch = server.launch().file(path("out/one/a/redis.conf"));
-    let launch = launch.at(format!("127.0.0.1:{}", port.number()).parse().unwrap());
+    let launch = launch.listening_at(format!("127.0.0.1:{}", port.number()).parse().unwrap());
     let _instance = launch.login(None, password).start();
     let run = run_cli(&["drift", "spec.toml"]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 1 node compared\n"), "{}", run.err);

@@ -11,9 +11,9 @@ use cachewright::spec::shape::{Field, Shape};
 pub(crate) type KeyPath = Vec<String>;
 
 /// Every key path that can hold a secret for this engine and these versions.
-pub(crate) fn declared(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPath> {
+pub(crate) fn secret_key_paths(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPath> {
     let mut paths = BTreeSet::new();
-    fields(Spec::RECORD.fields, &mut Vec::new(), &mut |path, kind| {
+    walk_fields(Spec::RECORD.fields, &mut Vec::new(), &mut |path, kind| {
         let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| *other != engine);
         if path.first().map(String::as_str) == other.map(Engine::name) {
             return;
@@ -21,7 +21,7 @@ pub(crate) fn declared(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPa
         match kind {
             SecretKind::Reference => drop(paths.insert(path.to_vec())),
             SecretKind::Directives(scope) => {
-                for name in names(engine, versions, scope, path) {
+                for name in secret_directives_in_table(engine, versions, scope, path) {
                     paths.insert([path, &[name]].concat());
                 }
             }
@@ -41,10 +41,10 @@ enum SecretKind {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Scope {
     Config,
-    WatchedPrimary,
+    MonitoredPrimary,
 }
 
-fn fields(fields: &[Field], path: &mut KeyPath, visit: &mut dyn FnMut(&[String], SecretKind)) {
+fn walk_fields(fields: &[Field], path: &mut KeyPath, visit: &mut dyn FnMut(&[String], SecretKind)) {
     for field in fields {
         path.push(field.key.to_owned());
         walk(&(field.shape)(), path, visit);
@@ -56,27 +56,32 @@ fn fields(fields: &[Field], path: &mut KeyPath, visit: &mut dyn FnMut(&[String],
 /// `Shape` must decide whether it can contain secrets.
 fn walk(shape: &Shape, path: &mut KeyPath, visit: &mut dyn FnMut(&[String], SecretKind)) {
     match shape {
-        Shape::OneKey(_) => visit(path, SecretKind::Reference),
-        Shape::Record(record) => fields(record.fields, path, visit),
+        Shape::ExactlyOneKey(_) => visit(path, SecretKind::Reference),
+        Shape::Record(record) => walk_fields(record.fields, path, visit),
         Shape::WithSentinelSettings(record) => {
-            fields(record.fields, path, visit);
-            visit(path, SecretKind::Directives(Scope::WatchedPrimary));
+            walk_fields(record.fields, path, visit);
+            visit(path, SecretKind::Directives(Scope::MonitoredPrimary));
         }
         Shape::Config => visit(path, SecretKind::Directives(Scope::Config)),
         // List items have the key path of their list.
         Shape::List(item) => walk(item, path, visit),
-        Shape::Names(item) => {
+        Shape::NameMap(item) => {
             path.push("*".to_owned());
             walk(item, path, visit);
             path.pop();
         }
-        Shape::Either(choices) => choices.iter().for_each(|choice| walk(choice, path, visit)),
-        Shape::Scalar(_) | Shape::Words(_) | Shape::Lints(_) | Shape::KernelSettings => {}
+        Shape::AnyOf(choices) => choices.iter().for_each(|choice| walk(choice, path, visit)),
+        Shape::Scalar(_) | Shape::Keywords(_) | Shape::Lints(_) | Shape::KernelSettings => {}
     }
 }
 
 /// The secret directives that a table can have.
-fn names(engine: Engine, versions: VersionRange, scope: Scope, path: &[String]) -> Vec<String> {
+fn secret_directives_in_table(
+    engine: Engine,
+    versions: VersionRange,
+    scope: Scope,
+    path: &[String],
+) -> Vec<String> {
     let sentinel_directives = |wanted: sentinel::SentinelScope| {
         let all = sentinel::directives(engine).iter().filter(move |directive| directive.secret);
         all.filter(move |directive| directive.scope == wanted)
@@ -84,7 +89,7 @@ fn names(engine: Engine, versions: VersionRange, scope: Scope, path: &[String]) 
     };
     let server_directives = || secret_directives(engine, versions).into_iter();
     match (scope, path.first().map(String::as_str)) {
-        (Scope::WatchedPrimary, _) => sentinel_directives(sentinel::SentinelScope::Primary).collect(),
+        (Scope::MonitoredPrimary, _) => sentinel_directives(sentinel::SentinelScope::Primary).collect(),
         // memcached has no secret options: see the test below.
         (Scope::Config, Some("memcached")) => Vec::new(),
         (Scope::Config, Some("sentinels")) => {
@@ -104,7 +109,7 @@ pub(crate) fn secret_directives(engine: Engine, versions: VersionRange) -> BTree
 fn known_key_paths_are_included() {
     let minor = catalog::supported_minors(Engine::Redis).last().unwrap();
     let paths: Vec<String> =
-        declared(Engine::Redis, minor.range).iter().map(|key_path| key_path.join(".")).collect();
+        secret_key_paths(Engine::Redis, minor.range).iter().map(|key_path| key_path.join(".")).collect();
     for known in [
         "profiles.*.config.requirepass",
         "redis.*.config.masterauth",

@@ -48,9 +48,9 @@ impl Shims {
     /// Creates the shims in a directory; `extra` are additional programs.
     pub(crate) fn new(root: &Path, extra: &[&Path]) -> Self {
         let shims = Shims { root: root.join("shims") };
-        let (bin, real) = (shims.bin(), shims.root.join("real"));
+        let (bin, real) = (shims.bin_dir(), shims.root.join("real"));
         std::fs::create_dir_all(&real).unwrap();
-        let log = shims.log();
+        let log = shims.log_path();
         // Programs may run as any user.
         write(&log, b"", 0o666);
         let logger = bin.join("note");
@@ -74,18 +74,18 @@ impl Shims {
     }
 
     /// The only directory in the PATH.
-    pub(crate) fn bin(&self) -> PathBuf {
+    pub(crate) fn bin_dir(&self) -> PathBuf {
         self.root.join("bin")
     }
 
-    fn log(&self) -> PathBuf {
+    fn log_path(&self) -> PathBuf {
         self.root.join("log")
     }
 
     /// Checks the log; `allowed` are variables that may contain a secret. Returns the number of programs that ran.
     #[track_caller]
     pub(crate) fn assert_no_leak(&self, allowed: &[&str], programs: &[&str]) -> usize {
-        let log = std::fs::read_to_string(self.log()).unwrap();
+        let log = std::fs::read_to_string(self.log_path()).unwrap();
         for line in log.lines() {
             let variable = line.split_once('=').map(|(name, _)| name);
             if !variable.is_some_and(|name| allowed.contains(&name)) {

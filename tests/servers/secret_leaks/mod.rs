@@ -22,21 +22,22 @@ const ADMIN: Canary = Canary(8001);
 const APP: Canary = Canary(8002);
 const REPLICA: Canary = Canary(8003);
 const SENTINEL: Canary = Canary(8004);
-const ALL: [Canary; 4] = [ADMIN, APP, REPLICA, SENTINEL];
+const ALL_CANARIES: [Canary; 4] = [ADMIN, APP, REPLICA, SENTINEL];
 
 /// A primary, a replica and a sentinel with one server version, rendered to this host.
 struct Host {
     server: &'static Server,
     root: TempDir,
     ports: Vec<Port>,
-    sentinel: Port,
+    sentinel_port: Port,
 }
 
 impl Host {
     fn new(server: &'static Server) -> Self {
         let root = TempDir::with_prefix("cachewright-watched-").unwrap();
         std::fs::set_permissions(root.path(), PermissionsExt::from_mode(0o755)).unwrap();
-        let host = Host { server, root, ports: Port::reserve_range(2, false), sentinel: Port::reserve() };
+        let host =
+            Host { server, root, ports: Port::reserve_range(2, false), sentinel_port: Port::reserve() };
         for artifact in render(&host.spec()) {
             write(&host.root.path().join("etc").join(&artifact.path), &artifact.bytes, artifact.mode);
         }
@@ -56,21 +57,21 @@ impl Host {
              replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
              users.admin = {{ passwords = {{ file = \"{root}/admin\" }}, rules = \"~* &* +@all\" }}\n\
              users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~app:* +@read\" }}\n",
-            self.sentinel.number(),
+            self.sentinel_port.number(),
             self.ports[0].number(),
         )
     }
 
-    fn node(&self, index: usize) -> String {
+    fn node_name(&self, index: usize) -> String {
         format!("here-{}", self.ports[index].number())
     }
 
-    fn data(&self, index: usize) -> PathBuf {
-        self.root.path().join("data").join(self.node(index))
+    fn data_dir(&self, index: usize) -> PathBuf {
+        self.root.path().join("data").join(self.node_name(index))
     }
 
-    fn rendered(&self, index: usize) -> PathBuf {
-        self.root.path().join("etc/fleet").join(self.node(index))
+    fn rendered_dir(&self, index: usize) -> PathBuf {
+        self.root.path().join("etc/fleet").join(self.node_name(index))
     }
 
     /// Starts a node through a script, with its secrets in the environment or in a file.
@@ -82,8 +83,8 @@ impl Host {
         environment: &[(&str, String)],
     ) -> RunningServer {
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[index].number());
-        let mut launch = self.server.launch().via_script(script).at(socket_addr);
-        launch = launch.env("PATH", &shims.bin().display().to_string());
+        let mut launch = self.server.launch().via_script(script).listening_at(socket_addr);
+        launch = launch.env("PATH", &shims.bin_dir().display().to_string());
         for (name, value) in environment {
             launch = launch.env(name, value);
         }
@@ -106,12 +107,12 @@ fn assert_no_leak(instance: &RunningServer) {
     for file in ["cmdline", "environ"] {
         let text = std::fs::read(process.join(file)).unwrap();
         assert!(!text.is_empty(), "{file}");
-        assert_eq!(find_leak(&text, &ALL), None, "{}: {file}", instance.server());
+        assert_eq!(find_leak(&text, &ALL_CANARIES), None, "{}: {file}", instance.server());
     }
-    assert_eq!(find_leak(instance.log().as_bytes(), &ALL), None, "{}", instance.server());
+    assert_eq!(find_leak(instance.log().as_bytes(), &ALL_CANARIES), None, "{}", instance.server());
 }
 
-fn newest() -> impl Iterator<Item = &'static Server> {
+fn newest_servers() -> impl Iterator<Item = &'static Server> {
     [Engine::Redis, Engine::Valkey]
         .into_iter()
         .filter_map(|engine| Servers::by_engine(engine).max_by_key(|s| s.version))
@@ -121,28 +122,28 @@ fn newest() -> impl Iterator<Item = &'static Server> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn start_and_bootstrap_scripts_leak_no_secret() {
-    for server in newest() {
+    for server in newest_servers() {
         let host = Host::new(server);
         let root = host.root.path();
         let client = server.client.as_ref().unwrap();
         let shims = Shims::new(root, &[client]);
-        let path = shims.bin().display().to_string();
+        let path = shims.bin_dir().display().to_string();
         write(&root.join("admin"), ADMIN.value().as_bytes(), 0o600);
-        let primary = host.start(0, &host.rendered(0).join("start.sh"), &shims, &secrets());
-        write(&host.data(1).join("secrets.env"), secrets_file().as_bytes(), 0o600);
-        let replica = host.start(1, &host.rendered(1).join("start.sh"), &shims, &[]);
+        let primary = host.start(0, &host.rendered_dir(0).join("start.sh"), &shims, &secrets());
+        write(&host.data_dir(1).join("secrets.env"), secrets_file().as_bytes(), 0o600);
+        let replica = host.start(1, &host.rendered_dir(1).join("start.sh"), &shims, &[]);
         let sentinel = server.launch_sentinel().via_script(root.join("etc/sentinels-main/here/start.sh"));
         // `start.sh` only removes its own node's secrets from the environment (see docs/secrets.md), so pass no others.
         let sentinel_secrets = secrets().into_iter().filter(|(name, _)| *name == "SENTINEL");
         let sentinel = sentinel_secrets.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
-        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel.number());
-        let sentinel = sentinel.env("PATH", &path).at(socket_addr).start();
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel_port.number());
+        let sentinel = sentinel.env("PATH", &path).listening_at(socket_addr).start();
         let count_before_bootstrap = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
         let output = Command::new("sh")
             .arg(root.join("etc/fleet/bootstrap.sh"))
             .args(["--user", "admin", "--wait", "40"])
             .env("PATH", &path)
-            .env("CACHE_CLI", shims.bin().join(client.file_name().unwrap()))
+            .env("CACHE_CLI", shims.bin_dir().join(client.file_name().unwrap()))
             .env("REDISCLI_AUTH", ADMIN.value())
             .output()
             .unwrap();
@@ -150,14 +151,15 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
         assert_eq!(find_leak(&printed, &[ADMIN, REPLICA]), None);
         // The client reads its password from `REDISCLI_AUTH`, so other programs of that script also have it.
-        let program_count = shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
+        let program_count =
+            shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
         assert!(program_count > count_before_bootstrap);
         println!("{server}: {program_count} programs of scripts were looked at");
         [&primary, &replica, &sentinel].into_iter().for_each(assert_no_leak);
         // The servers do use these secrets.
         let conf = format!("{}.conf", server.engine.name());
-        assert!(REPLICA.is_in(&std::fs::read(host.data(1).join(conf)).unwrap()));
-        let users = std::fs::read_to_string(host.data(0).join("users.acl")).unwrap();
+        assert!(REPLICA.is_in(&std::fs::read(host.data_dir(1).join(conf)).unwrap()));
+        let users = std::fs::read_to_string(host.data_dir(0).join("users.acl")).unwrap();
         assert!(users.contains(&APP.hash()) && !APP.is_in(users.as_bytes()));
         assert!(SENTINEL.is_in(&std::fs::read(root.join("sentinel/sentinel.conf")).unwrap()));
         assert_secret_files_are_private(root);
@@ -168,7 +170,7 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
 fn assert_secret_files_are_private(root: &Path) {
     let files = crate::support::files::tree(root);
     for (path, bytes) in files.iter().filter(|(path, _)| !path.starts_with("shims")) {
-        if find_leak(bytes, &ALL).is_some() {
+        if find_leak(bytes, &ALL_CANARIES).is_some() {
             let mode = std::fs::metadata(root.join(path)).unwrap().mode() & 0o777;
             assert_eq!(mode, 0o600, "{}", path.display());
         }
@@ -181,19 +183,19 @@ fn assert_secret_files_are_private(root: &Path) {
 fn the_container_entry_point_leaks_no_secret() {
     const NOBODY: &str = "nobody";
     let is_root = is_root();
-    for server in newest() {
+    for server in newest_servers() {
         let host = Host::new(server);
         let root = host.root.path();
         let shims = Shims::new(root, &[]);
         write(&root.join("admin"), ADMIN.value().as_bytes(), 0o600);
         write(&root.join("secrets.env"), secrets_file().as_bytes(), 0o600);
-        std::fs::create_dir_all(host.data(0)).unwrap();
+        std::fs::create_dir_all(host.data_dir(0)).unwrap();
         if is_root {
-            let paths = [root.join("data"), host.data(0), root.join("admin")];
+            let paths = [root.join("data"), host.data_dir(0), root.join("admin")];
             assert!(Command::new("chown").arg(NOBODY).args(paths).status().unwrap().success());
         }
         let environment = [
-            ("NODE", host.rendered(0).display().to_string()),
+            ("NODE", host.rendered_dir(0).display().to_string()),
             ("OWN", root.join("own").display().to_string()),
             ("RUN_AS", NOBODY.to_owned()),
             ("CACHEWRIGHT_SECRETS", root.join("secrets.env").display().to_string()),

@@ -31,7 +31,7 @@ fn assert_no_leak_in_files(canary_spec: &CanarySpec) {
 
 #[test]
 fn check_and_render_leak_no_secret_for_any_version() {
-    for canary_spec in CanarySpec::all() {
+    for canary_spec in CanarySpec::for_all_versions() {
         assert_eq!(run(&canary_spec, &["check", "spec.toml", "--format", "json"]), Some(0));
         assert_eq!(run(&canary_spec, &["render", "spec.toml", "-o", "out"]), Some(0));
         assert!(canary_spec.dir.path().join("out/whole/h1/users.acl").exists());
@@ -84,7 +84,7 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
 
 #[test]
 fn no_command_shows_a_secret() {
-    for canary_spec in CanarySpec::newest() {
+    for canary_spec in CanarySpec::for_newest_versions() {
         for &(args, code) in INVOCATIONS {
             assert_eq!(run(&canary_spec, args), Some(code), "{args:?}");
         }
@@ -131,7 +131,7 @@ fn invocations_cover_every_command() {
 /// Errors about a secret that is missing or invalid show its reference.
 #[test]
 fn errors_show_references() {
-    for canary_spec in CanarySpec::newest() {
+    for canary_spec in CanarySpec::for_newest_versions() {
         let mut command = cachewright();
         canary_spec.set_env(&mut command);
         command.env_remove("S1").env("S2", "c4n4ry\nb1rd").current_dir(canary_spec.dir.path());

@@ -14,7 +14,7 @@ use cachewright::servers::catalog::sentinel::{
 };
 use cachewright::servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
 use cachewright::servers::text::conf::{split_args, write_directive};
-use cachewright::servers::value::{HostNames, Verdict, check_sentinel_rewrite, validate_sentinel};
+use cachewright::servers::value::{HostnamePolicy, Verdict, check_sentinel_rewrite, validate_sentinel};
 
 /// A script that exists and is executable.
 const SCRIPT: &str = "/bin/sh";
@@ -39,7 +39,7 @@ enum Prediction {
 }
 
 /// Our verdict on the whole line, after `monitor` lines for these primaries.
-fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &Target) -> Prediction {
+fn predict(line: &str, primaries: &BTreeSet<String>, names: HostnamePolicy, target: &Target) -> Prediction {
     let words = match split_args(line.as_bytes(), 0) {
         Ok(words) => words,
         Err(_) if target.engine == Engine::Valkey && target.versions.first.major > 8 => {
@@ -81,17 +81,19 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
 }
 
 /// Whether the result depends on the machine.
-fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostNames, target: &Target) -> bool {
+fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostnamePolicy, target: &Target) -> bool {
     let resolves_at_startup = !behaviour(target.engine, target.versions.first).unwrap().host_names;
     facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
         SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
         // Unlike 6.2.14, 6.2.6 does not start if a lookup fails, which the catalog does not model.
-        SentinelArgKind::Host if arg.is_empty() && names == HostNames::Resolved => {
+        SentinelArgKind::Host if arg.is_empty() && names == HostnamePolicy::Resolved => {
             target.versions.first <= Version::new(6, 2, 6)
         }
         SentinelArgKind::Host if arg == "localhost" || arg.is_empty() => false,
         // Host names are resolved: 6.0 refuses unknown ones, later versions wait for them.
-        SentinelArgKind::Host => (resolves_at_startup || names == HostNames::Resolved) && !is_address(arg),
+        SentinelArgKind::Host => {
+            (resolves_at_startup || names == HostnamePolicy::Resolved) && !is_address(arg)
+        }
         _ => false,
     })
 }
@@ -101,7 +103,7 @@ fn is_address(text: &str) -> bool {
     let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, VersionRange::minor(7, 0), build);
     let monitor = directive(Engine::Redis, "monitor").unwrap();
-    validate_sentinel(monitor, &[text, "1", "1"], HostNames::AddressesOnly, &target).verdict
+    validate_sentinel(monitor, &[text, "1", "1"], HostnamePolicy::AddressesOnly, &target).verdict
         == Verdict::Accepted
 }
 
@@ -235,11 +237,11 @@ fn values(arg: &SentinelArg) -> Vec<String> {
 
 struct Case {
     line: String,
-    names: HostNames,
+    names: HostnamePolicy,
 }
 
 /// A name for a primary that a single change cannot turn into another one.
-fn primary(number: usize) -> String {
+fn primary_name(number: usize) -> String {
     format!("p{number:05}q")
 }
 
@@ -286,10 +288,10 @@ fn cases(target: &Target) -> Vec<Case> {
     let mut cases = Vec::new();
     for line in lines {
         let host = line.contains("monitor") || line.contains("known-");
-        cases.push(Case { line: line.clone(), names: HostNames::AddressesOnly });
+        cases.push(Case { line: line.clone(), names: HostnamePolicy::AddressesOnly });
         let supports_host_names = behaviour(target.engine, target.versions.first).unwrap().host_names;
         if host && supports_host_names {
-            cases.push(Case { line, names: HostNames::Resolved });
+            cases.push(Case { line, names: HostnamePolicy::Resolved });
         }
     }
     cases
@@ -319,7 +321,7 @@ fn mutations(line: &str, seed: usize) -> Vec<String> {
 
 /// The pass in which a sentinel from 6.2 on reads a line: first those about itself, then `monitor`, then others
 /// (`queueSentinelConfig` in sentinel.c).
-fn queue(line: &str) -> u8 {
+fn parse_pass(line: &str) -> u8 {
     const FIRST: [&str; 9] = [
         "announce-ip",
         "announce-port",
@@ -354,14 +356,14 @@ fn try_chunk(
 ) -> (usize, usize, Vec<String>) {
     let mut primaries = BTreeSet::new();
     let mut preamble = Vec::new();
-    if cases[0].names == HostNames::Resolved {
+    if cases[0].names == HostnamePolicy::Resolved {
         preamble.push("sentinel resolve-hostnames yes".to_owned());
     }
     let mut lines = Vec::new();
     for (number, case) in cases.iter().enumerate() {
-        let name = primary(number);
+        let name = primary_name(number);
         let line = case.line.replace("PRIMARY", &name);
-        if queue(&line) != 1 {
+        if parse_pass(&line) != 1 {
             preamble.push(format!("sentinel monitor {name} 127.0.0.1 6379 2"));
             primaries.insert(name);
         }
@@ -372,7 +374,9 @@ fn try_chunk(
     // After random changes, several lines may declare primaries with the same name.
     let mut names = BTreeSet::new();
     let is_tried = |index: &usize| match predictions[*index] {
-        Prediction::Accepted => queue(&lines[*index]) != 1 || names.insert(lines[*index].split(' ').nth(2)),
+        Prediction::Accepted => {
+            parse_pass(&lines[*index]) != 1 || names.insert(lines[*index].split(' ').nth(2))
+        }
         Prediction::Rejected => is_sampled(*index, SAMPLE_ONE_IN, offset),
         Prediction::Skipped => false,
     };
@@ -380,10 +384,9 @@ fn try_chunk(
     let texts: Vec<&str> = tried.iter().map(|&index| lines[index].as_str()).collect();
     let preamble: Vec<&str> = preamble.iter().map(String::as_str).collect();
     let server_result = probe::sentinel_each_line(server, &preamble, &texts);
-    let mismatches = tried
-        .iter()
-        .zip(server_result)
-        .filter(|(index, server_result)| (predictions[**index] == Prediction::Accepted) != server_result.is_accepted());
+    let mismatches = tried.iter().zip(server_result).filter(|(index, server_result)| {
+        (predictions[**index] == Prediction::Accepted) != server_result.is_accepted()
+    });
     let mismatches = mismatches.map(|(index, server_result)| {
         format!(
             "{server}: {} ({:?}): we say {:?}, it says {server_result:?}",
@@ -405,8 +408,8 @@ fn verdicts_agree() {
         for case in &all {
             // With an open quote, the file is rejected before anything is queued.
             let has_balanced_quotes = split_args(case.line.as_bytes(), 0).is_ok();
-            let queue = if has_balanced_quotes { queue(&case.line) } else { 9 };
-            groups.entry((queue, case.names == HostNames::Resolved)).or_default().push(case);
+            let queue = if has_balanced_quotes { parse_pass(&case.line) } else { 9 };
+            groups.entry((queue, case.names == HostnamePolicy::Resolved)).or_default().push(case);
         }
         let before = disagreements.lock().unwrap().len();
         let chunks: Vec<&[&Case]> = groups.values().flat_map(|group| group.chunks(60)).collect();
@@ -461,7 +464,7 @@ fn numbers_are_read_as_expected() {
                 let validation = validate_sentinel(
                     directive(target.engine, option).unwrap(),
                     &[text],
-                    HostNames::AddressesOnly,
+                    HostnamePolicy::AddressesOnly,
                     &target,
                 );
                 let Some(value) = validation.value() else { continue };
@@ -519,7 +522,7 @@ fn rewrites_lose_what_we_expect() {
                 .config_text()
                 .lines()
                 .filter_map(|line| split_args(line.as_bytes(), 0).ok())
-                .map(|words| words.iter().skip(1).map(|word| word.lossy().into_owned()).collect())
+                .map(|words| words.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect())
                 .collect();
             for (words, kept) in expectations {
                 assert_eq!(

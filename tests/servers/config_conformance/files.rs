@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright::servers::catalog::{Target, directive};
 use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{FileSettings, Validation, file_rules, fold_lines};
+use cachewright::servers::value::{FileSettings, Validation, combine_lines, file_rules};
 
 use crate::support::launch::Launch;
 use crate::support::port::Port;
@@ -103,7 +103,7 @@ fn predicted_error(lines: &[String], target: &Target) -> Option<String> {
     let document = ConfDoc::parse(lines.join("\n"));
     let mut by_name: BTreeMap<&'static str, Vec<Vec<Vec<u8>>>> = BTreeMap::new();
     for (_, line) in document.directives() {
-        let name = line.key();
+        let name = line.lowercase_name();
         let known = directive(target.engine, &name)
             .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.has_name(&name)));
         let Some(known) = known else { return Some(format!("unknown: {name}")) };
@@ -116,7 +116,7 @@ fn predicted_error(lines: &[String], target: &Target) -> Option<String> {
     }
     let mut settings = FileSettings::default();
     for (name, lines) in by_name {
-        let folded = fold_lines(directive(target.engine, name).unwrap(), &lines, target);
+        let folded = combine_lines(directive(target.engine, name).unwrap(), &lines, target);
         if let Some((_, reason)) = folded.validations.iter().find_map(Validation::rejection) {
             return Some(format!("{name}: {reason:?}"));
         }

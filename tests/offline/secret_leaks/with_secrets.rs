@@ -53,7 +53,7 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn secrets_are_only_where_the_manifest_says() {
-    for canary_spec in CanarySpec::all() {
+    for canary_spec in CanarySpec::for_all_versions() {
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
         let (listed, mut seen) = (manifest(&canary_spec), BTreeSet::new());
         let out = canary_spec.dir.path().join("out");
@@ -82,7 +82,7 @@ fn secrets_are_only_where_the_manifest_says() {
 
 #[test]
 fn differences_are_shown_without_secrets() {
-    for mut canary_spec in CanarySpec::newest() {
+    for mut canary_spec in CanarySpec::for_newest_versions() {
         let check = [&RENDER[..], &["--check", "--color", "always"]].concat();
         let check_without_secrets = ["render", "spec.toml", "-o", "out", "--check"];
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
@@ -93,7 +93,7 @@ fn differences_are_shown_without_secrets() {
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
         let text = canary_spec.text.replace(".plain.config]\n", ".plain.config]\nmaxmemory = \"1gb\"\n");
         let text = text.replace("+@read", "+@write").replace("quorum = 2", "quorum = 1");
-        std::fs::write(canary_spec.spec(), text).unwrap();
+        std::fs::write(canary_spec.spec_path(), text).unwrap();
         assert_eq!(run(&canary_spec, &check), Some(1), "with other settings");
         assert_eq!(run(&canary_spec, &check_without_secrets), Some(1));
         // Remove the two hints that a file contains secrets: first its private mode, then the manifest.
@@ -111,7 +111,7 @@ fn differences_are_shown_without_secrets() {
 /// Even with umask 000, a killed run leaves no secrets that other users can read.
 #[test]
 fn a_killed_run_leaves_no_readable_secrets() {
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let out = canary_spec.dir.path().join("out");
     let mut leftovers = 0;
     let mut round = 0;

@@ -278,7 +278,7 @@ fn arguments(known: &MemcachedOption, value: Option<&str>) -> Vec<String> {
 }
 
 /// What `stats settings` prints for a canonical value, if known.
-fn printed(facts: &OptionFacts, value: &str) -> Option<(&'static str, String)> {
+fn expected_stat_row(facts: &OptionFacts, value: &str) -> Option<(&'static str, String)> {
     let stat = facts.stat?;
     let text = match stat.format {
         StatFormat::Decimal | StatFormat::AsGiven | StatFormat::Octal => value.to_owned(),
@@ -339,11 +339,12 @@ fn compare_start(
     if canonical.iter().any(|(name, _)| unsafe_row(name)) {
         return Some((Vec::new(), 0));
     }
-    let rows = instance.memcached("stats settings");
+    let rows = instance.memcached_command("stats settings");
     let mut mismatches = Vec::new();
     let mut compared = 0;
     for (name, value) in &canonical {
-        let Some((row, text)) = printed(option(name).unwrap().at(target.versions.first).unwrap(), value)
+        let Some((row, text)) =
+            expected_stat_row(option(name).unwrap().at(target.versions.first).unwrap(), value)
         else {
             continue;
         };

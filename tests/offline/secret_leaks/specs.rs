@@ -21,7 +21,7 @@ pub(crate) struct CanarySpec {
     pub(crate) text: String,
     pub(crate) canaries: Vec<Canary>,
     files: Vec<(PathBuf, Canary)>,
-    variables: Vec<(String, Canary)>,
+    env_vars: Vec<(String, Canary)>,
 }
 
 impl CanarySpec {
@@ -34,16 +34,16 @@ impl CanarySpec {
             text: String::new(),
             canaries: Vec::new(),
             files: Vec::new(),
-            variables: Vec::new(),
+            env_vars: Vec::new(),
         };
-        canary_spec.text = canary_spec.write(versions);
-        canary_spec.write_files();
-        std::fs::write(canary_spec.spec(), &canary_spec.text).unwrap();
+        canary_spec.text = canary_spec.build_spec_text(versions);
+        canary_spec.write_secret_files();
+        std::fs::write(canary_spec.spec_path(), &canary_spec.text).unwrap();
         canary_spec
     }
 
     /// One spec for every supported minor version of Redis and Valkey.
-    pub(crate) fn all() -> impl Iterator<Item = CanarySpec> {
+    pub(crate) fn for_all_versions() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().flat_map(|engine| {
             catalog::supported_minors(engine)
                 .iter()
@@ -52,7 +52,7 @@ impl CanarySpec {
     }
 
     /// One spec each for the newest versions of Redis and Valkey.
-    pub(crate) fn newest() -> impl Iterator<Item = CanarySpec> {
+    pub(crate) fn for_newest_versions() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().map(|engine| {
             CanarySpec::new(
                 engine,
@@ -61,18 +61,18 @@ impl CanarySpec {
         })
     }
 
-    pub(crate) fn spec(&self) -> PathBuf {
+    pub(crate) fn spec_path(&self) -> PathBuf {
         self.dir.path().join("spec.toml")
     }
 
     /// Adds the secrets to the environment of a command.
     pub(crate) fn set_env(&self, command: &mut Command) {
-        command.envs(self.variables.iter().map(|(name, canary)| (name, canary.value())));
+        command.envs(self.env_vars.iter().map(|(name, canary)| (name, canary.value())));
     }
 
     /// The canary that a reference resolves to. `reference` is `env:NAME` or `file:PATH`, as in the manifest.
     pub(crate) fn canary_for(&self, reference: &str) -> Canary {
-        let variable = |name| self.variables.iter().find(|(known, _)| known == name);
+        let variable = |name| self.env_vars.iter().find(|(known, _)| known == name);
         let file = |path| self.files.iter().find(|(known, _)| known == Path::new(path));
         let found = match reference.split_once(':').unwrap() {
             ("env", name) => variable(name).map(|(_, canary)| *canary),
@@ -87,14 +87,14 @@ impl CanarySpec {
         for canary in &mut self.canaries {
             canary.0 += 5000;
         }
-        let all = self.variables.iter_mut().map(|(_, canary)| canary);
+        let all = self.env_vars.iter_mut().map(|(_, canary)| canary);
         for canary in all.chain(self.files.iter_mut().map(|(_, canary)| canary)) {
             canary.0 += 5000;
         }
-        self.write_files();
+        self.write_secret_files();
     }
 
-    fn write_files(&self) {
+    fn write_secret_files(&self) {
         for (path, canary) in &self.files {
             crate::support::files::write(path, format!("{}\n", canary.value()).as_bytes(), 0o600);
         }
@@ -112,13 +112,13 @@ impl CanarySpec {
         } else {
             let name = format!("S{}", canary.0);
             let reference = format!("{{ env = \"{name}\" }}");
-            self.variables.push((name, canary));
+            self.env_vars.push((name, canary));
             reference
         }
     }
 
     /// A line for every secret directive that a table can have.
-    fn directives(&mut self, names: &BTreeSet<String>, table: &str) -> String {
+    fn secret_directives_table(&mut self, names: &BTreeSet<String>, table: &str) -> String {
         let mut text = format!("[{table}]\n");
         for name in names {
             let reference = self.new_secret_ref();
@@ -127,10 +127,10 @@ impl CanarySpec {
         text
     }
 
-    fn write(&mut self, versions: VersionRange) -> String {
+    fn build_spec_text(&mut self, versions: VersionRange) -> String {
         let engine = self.engine;
         let names = key_paths::secret_directives(engine, versions);
-        let paths = key_paths::declared(engine, versions);
+        let paths = key_paths::secret_key_paths(engine, versions);
         let keys_in = |table: &[&str]| -> BTreeSet<String> {
             let in_table = |key_path: &&KeyPath| key_path[..key_path.len() - 1].iter().eq(table);
             paths.iter().filter(in_table).filter_map(|key_path| key_path.last().cloned()).collect()
@@ -140,7 +140,7 @@ impl CanarySpec {
         for host in 1..=3 {
             writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
         }
-        text += &self.directives(&names, "profiles.shared.config");
+        text += &self.secret_directives_table(&names, "profiles.shared.config");
         for (name, port, extra) in
             [("plain", 6001, ""), ("profiled", 6002, "profiles = [\"shared\"]\n"), ("noded", 6003, "")]
         {
@@ -151,8 +151,8 @@ impl CanarySpec {
             )
             .unwrap();
         }
-        text += &self.directives(&names, &format!("{engine}.plain.config"));
-        text += &self.directives(&names, &format!("{engine}.noded.nodes.h1.config"));
+        text += &self.secret_directives_table(&names, &format!("{engine}.plain.config"));
+        text += &self.secret_directives_table(&names, &format!("{engine}.noded.nodes.h1.config"));
         let monitored_deployment = |name: &str, sentinel_set: &str, port: u16| {
             format!(
                 "[{engine}.{name}]\nversion = \"{versions}\"\ntopology = \"sentinel\"\ninitial-primary = \"h1\"\n\
@@ -173,7 +173,8 @@ impl CanarySpec {
             text += &tls(self.new_secret_ref());
         }
         let app_passwords = [self.new_secret_ref(), self.new_secret_ref()];
-        text += &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", app_passwords.join(", "));
+        text +=
+            &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", app_passwords.join(", "));
         text += &format!("users.one = {{ passwords = {}, rules = \"~* +@read\" }}\n", self.new_secret_ref());
         let sentinel_set = |name: &str, port: u16| {
             format!(
@@ -199,10 +200,10 @@ impl CanarySpec {
             text += &format!("sentinel.{name} = {shared}\n");
         }
         text += &sentinel_set("named", 26002);
-        text += &self.directives(&for_sentinels, "sentinels.named.config");
+        text += &self.secret_directives_table(&for_sentinels, "sentinels.named.config");
         text += &sentinel_set("noded", 26003);
         text += &format!("auth.password = {}\n", self.new_secret_ref());
-        text += &self.directives(&for_sentinels, "sentinels.noded.nodes.h1.config");
+        text += &self.secret_directives_table(&for_sentinels, "sentinels.noded.nodes.h1.config");
         text += &monitored_deployment("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.new_secret_ref());
         text
@@ -243,7 +244,7 @@ impl CanarySpec {
             }
         }
         let version = self.text.lines().find_map(|line| line.strip_prefix("version = ")).unwrap();
-        let declared = key_paths::declared(self.engine, version.trim_matches('"').parse().unwrap());
+        let declared = key_paths::secret_key_paths(self.engine, version.trim_matches('"').parse().unwrap());
         let mut found = BTreeSet::new();
         let value: toml::Value = toml::from_str(&self.text).unwrap();
         walk(&value, &mut Vec::new(), &declared, &mut found);
@@ -265,12 +266,16 @@ impl CanarySpec {
 /// A new secret key fails this test until `CanarySpec` uses it.
 #[test]
 fn every_key_path_has_a_canary_in_a_valid_spec() {
-    for canary_spec in CanarySpec::all() {
+    for canary_spec in CanarySpec::for_all_versions() {
         assert!(canary_spec.used_key_paths().len() >= 10, "{:?}", canary_spec.used_key_paths());
         let path = Path::new("spec.toml");
         let compiled = crate::support::spec_files::SpecFiles::default()
-            .with(path, canary_spec.text.clone())
+            .with_file(path, canary_spec.text.clone())
             .compile(path);
-        assert!(compiled.checked().is_some(), "{}", crate::support::spec_files::findings(&compiled));
+        assert!(
+            compiled.checked_model().is_some(),
+            "{}",
+            crate::support::spec_files::format_diagnostics(&compiled)
+        );
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright::servers::catalog::{
-    Directive, DirectiveFacts, SpecialSyntax, Target, ValueKind, Visibility,
+    ConfigGetVisibility, Directive, DirectiveFacts, SpecialSyntax, Target, ValueKind,
 };
 use cachewright::servers::value::{Validation, Value, ValueError};
 
@@ -55,7 +55,7 @@ const SAMPLE_ONE_IN: usize = 4;
 pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], sample_offset: usize) -> Report {
     let mut queues: BTreeMap<&'static str, Vec<(&LineCase, Vec<u8>)>> = BTreeMap::new();
     for line in lines {
-        if let Some((directive, expected)) = expectation(line, target) {
+        if let Some((directive, expected)) = expected_config_get(line, target) {
             queues.entry(directive.name).or_default().push((line, expected));
         }
     }
@@ -69,13 +69,13 @@ pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], samp
     report
 }
 
-type Item<'a> = (&'static str, &'a (&'a LineCase, Vec<u8>));
+type BatchEntry<'a> = (&'static str, &'a (&'a LineCase, Vec<u8>));
 
 /// Starts the server once. If it fails or does not respond, splits the file in halves until only the lines that cause
 /// it are left.
-fn compare_batch(server: &Server, target: &Target, batch: &[Item<'_>], report: &mut Report) {
+fn compare_batch(server: &Server, target: &Target, batch: &[BatchEntry<'_>], report: &mut Report) {
     report.starts += 1;
-    match printed(server, target, batch) {
+    match start_and_config_get(server, target, batch) {
         Ok(printed) => {
             report.tried += batch.len();
             for ((_, (line, expected)), printed) in batch.iter().zip(printed) {
@@ -101,11 +101,15 @@ fn compare_batch(server: &Server, target: &Target, batch: &[Item<'_>], report: &
 }
 
 /// What a server prints for each directive when started with all of the lines.
-fn printed(server: &Server, target: &Target, batch: &[Item<'_>]) -> Result<Vec<Vec<u8>>, String> {
+fn start_and_config_get(
+    server: &Server,
+    target: &Target,
+    batch: &[BatchEntry<'_>],
+) -> Result<Vec<Vec<u8>>, String> {
     let launch = server.launch().lines(batch.iter().map(|(_, (line, _))| line.text.clone()));
     let instance = launch.try_start().map_err(|failure| failure.reason())?;
     let mut connection = instance.connect().map_err(|error| error.to_string())?;
-    let mut config_get = |(name, _): &Item<'_>| {
+    let mut config_get = |(name, _): &BatchEntry<'_>| {
         let name = facts(target, name).name;
         let reply: Result<(String, Vec<u8>), _> =
             redis::cmd("CONFIG").arg("GET").arg(name).query(&mut connection);
@@ -119,16 +123,19 @@ fn facts(target: &Target, name: &str) -> &'static DirectiveFacts {
 }
 
 /// What a server should print for a line, if it can be started with it.
-fn expectation(line: &LineCase, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
+fn expected_config_get(line: &LineCase, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
     let (directive, validation) = line.validated.as_ref()?;
     let facts = directive.at(target.versions.first)?;
-    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
+    let shown = matches!(
+        facts.shown,
+        ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias | ConfigGetVisibility::ByExactName
+    );
     let excluded =
         EXCLUDED.iter().any(|(name, _)| *name == directive.name) || directive.name.starts_with("tls-");
-    let value = accepted(validation)?;
+    let value = accepted_value(validation)?;
     let ignored = matches!(facts.kind, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::Sentinel));
     (shown && !excluded && !ignored && is_harmless(directive.name, value))
-        .then(|| (*directive, value.printed(directive, target.versions.first)))
+        .then(|| (*directive, value.to_config_get(directive, target.versions.first)))
 }
 
 /// Whether the test can still use a server with this value.
@@ -150,7 +157,7 @@ fn is_harmless(name: &str, value: &Value) -> bool {
 }
 
 /// The value of a line if a server starts with it.
-fn accepted(validation: &Validation) -> Option<&Value> {
+fn accepted_value(validation: &Validation) -> Option<&Value> {
     let crashes = validation.rejection().is_some_and(|(_, reason)| *reason == ValueError::CrashesTheServer);
     if crashes { None } else { validation.value() }
 }

@@ -196,7 +196,7 @@ const LINES: &[&str] = &[
     "+lpos",
 ];
 
-const WORDS: &[&str] = &[
+const RANDOM_LINE_TOKENS: &[&str] = &[
     "on",
     "off",
     "nopass",
@@ -251,9 +251,9 @@ const WORDS: &[&str] = &[
 
 struct Case {
     rules: String,
-    ours: Result<(), Vec<String>>,
+    our_verdict: Result<(), Vec<String>>,
     /// Cases that we refuse on purpose, although some server accepts them with another meaning.
-    strict: bool,
+    deliberately_rejected: bool,
 }
 
 fn case(rules: String, target: (catalog::Engine, catalog::Version), all_channels: bool) -> Case {
@@ -278,7 +278,11 @@ fn case(rules: String, target: (catalog::Engine, catalog::Version), all_channels
             line.trim_start_matches("user u").trim_start().clone_into(&mut rules);
         }
     }
-    Case { rules, ours: if reason.is_empty() { Ok(()) } else { Err(reason) }, strict }
+    Case {
+        rules,
+        our_verdict: if reason.is_empty() { Ok(()) } else { Err(reason) },
+        deliberately_rejected: strict,
+    }
 }
 
 /// Every name in the catalog for both engines, with and without a subcommand.
@@ -317,7 +321,7 @@ fn random_lines(count: usize) -> Vec<String> {
     let mut line = || {
         let words: Vec<String> = (0..=next(5))
             .map(|_| {
-                let mut word = WORDS[next(WORDS.len())].to_owned();
+                let mut word = RANDOM_LINE_TOKENS[next(RANDOM_LINE_TOKENS.len())].to_owned();
                 // Sometimes a typo that ignores the grammar.
                 if next(8) == 0 {
                     let index = next(word.len());
@@ -395,8 +399,7 @@ fn compare(
     let lines = LINES.iter().map(|line| (*line).to_owned()).chain(catalog_lines()).chain(random_lines(3000));
     let cases: Vec<Case> = lines.map(|line| case(line, target, all_channels)).collect();
     // 7.0.15 dereferences a null pointer after an unclosed selector, so these lines are tested one by one at startup.
-    let unclosed =
-        |case: &Case| matches!(&case.ours, Err(reason) if reason.iter().any(|w| w == "AclUnclosedSelector"));
+    let unclosed = |case: &Case| matches!(&case.our_verdict, Err(reason) if reason.iter().any(|w| w == "AclUnclosedSelector"));
     let (unclosed_cases, cases): (Vec<_>, Vec<_>) = cases.into_iter().partition(unclosed);
 
     let launch = server.launch();
@@ -412,9 +415,9 @@ fn compare(
     let verdicts = load_on_server(&instance, &path, &cases);
     let (mut strict, mut mismatches) = (0, Vec::new());
     for (case, accepted) in cases.iter().zip(&verdicts) {
-        match (&case.ours, accepted) {
+        match (&case.our_verdict, accepted) {
             (Ok(()), false) => mismatches.push(format!("refused by the server: `{}`", case.rules)),
-            (Err(_), true) if case.strict => strict += 1,
+            (Err(_), true) if case.deliberately_rejected => strict += 1,
             (Err(reason), true) => {
                 mismatches.push(format!("accepted by the server: `{}` ({})", case.rules, reason.join(", ")));
             }
@@ -436,7 +439,7 @@ fn compare(
 
 /// Starts the server with an ACL file of all the lines that we accept. Returns the error if it does not start.
 fn start_error(server: &Server, setting: Option<bool>, cases: &[Case]) -> Option<String> {
-    let accepted = cases.iter().filter(|case| case.ours.is_ok());
+    let accepted = cases.iter().filter(|case| case.our_verdict.is_ok());
     let text: String =
         accepted.enumerate().map(|(index, case)| format!("user u{index} {}\n", case.rules)).collect();
     let launch = server.launch();

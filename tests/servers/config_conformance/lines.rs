@@ -6,7 +6,7 @@ use cachewright::servers::catalog::{
 };
 use cachewright::servers::text::conf::ConfDoc;
 use cachewright::servers::value::{
-    FailureStage, UnknownDirectiveOutcome, Validation, unknown_directive, validate_directive,
+    FailureStage, UnknownDirectiveOutcome, Validation, unknown_directive_outcome, validate_directive,
 };
 
 use super::values::{GENERIC_VALUES, values_for_kind};
@@ -50,7 +50,7 @@ pub(crate) fn lines(server: &Server, target: &Target, sample_offset: usize) -> V
         }
         // Aliases use the same parser, so one value for each name is enough.
         for name in names().chain(std::iter::once(directive.name)) {
-            texts.push(format!("{} {}", name.to_uppercase(), sample(facts)));
+            texts.push(format!("{} {}", name.to_uppercase(), typical_value(facts)));
             texts.push(name.to_owned());
         }
     }
@@ -63,9 +63,11 @@ pub(crate) fn lines(server: &Server, target: &Target, sample_offset: usize) -> V
     }
     texts.sort();
     texts.dedup();
-    let lines = texts.into_iter().map(|text| line(text, target)).enumerate();
+    let lines = texts.into_iter().map(|text| line_case(text, target)).enumerate();
     lines
-        .filter(|(number, line)| line.parse_error.is_none() || is_sampled(*number, SAMPLE_ONE_IN, sample_offset))
+        .filter(|(number, line)| {
+            line.parse_error.is_none() || is_sampled(*number, SAMPLE_ONE_IN, sample_offset)
+        })
         .map(|(_, line)| line)
         .collect()
 }
@@ -87,7 +89,7 @@ fn generic_values(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<
 }
 
 /// A value that should be valid.
-fn sample(facts: &DirectiveFacts) -> String {
+fn typical_value(facts: &DirectiveFacts) -> String {
     match facts.kind {
         ValueKind::Special(
             SpecialSyntax::Include { .. }
@@ -118,7 +120,7 @@ fn reads_quotes_differently(text: &str, target: &Target) -> bool {
 }
 
 /// A line and our verdict.
-fn line(text: String, target: &Target) -> LineCase {
+fn line_case(text: String, target: &Target) -> LineCase {
     let document = ConfDoc::parse(text.as_bytes());
     if let Some(error) = document.errors().next() {
         return LineCase {
@@ -132,11 +134,11 @@ fn line(text: String, target: &Target) -> LineCase {
         return LineCase { text, validated: None, parse_error: None, expected_error: None };
     };
     let args: Vec<&[u8]> = parsed.args.iter().map(|arg| arg.value.as_slice()).collect();
-    let name = parsed.key().into_owned();
+    let name = parsed.lowercase_name().into_owned();
     let version = target.versions.first;
     let known = directive(target.engine, &name).filter(|d| d.at(version).is_some_and(|f| f.has_name(&name)));
     let Some(directive) = known else {
-        let fatal = unknown_directive(&name, args.len(), target) == UnknownDirectiveOutcome::Fatal;
+        let fatal = unknown_directive_outcome(&name, args.len(), target) == UnknownDirectiveOutcome::Fatal;
         return LineCase {
             text,
             validated: None,

@@ -16,62 +16,67 @@ use super::launch::Launch;
 use super::passwords::Passwords;
 use super::running_server::RunningServer;
 use super::servers::Server;
-use super::spec_files::{SpecFiles, findings};
+use super::spec_files::{SpecFiles, format_diagnostics};
 use super::tls::Certificates;
 
 /// A spec that is rendered and installed in a temporary directory, so that its nodes can run locally.
 #[derive(Debug)]
-pub(crate) struct Site {
+pub(crate) struct LocalFleet {
     pub(crate) model: Checked<Model>,
     pub(crate) artifacts: Vec<Artifact>,
     pub(crate) passwords: Option<Passwords>,
     /// The certificates of clients for servers that only have a TLS port.
     certificates: Option<Arc<Certificates>>,
     /// The generated layer that gives every node its data directory.
-    pub(crate) layer: String,
+    pub(crate) data_dir_layer: String,
     dir: TempDir,
 }
 
 #[derive(Debug)]
-pub(crate) enum SiteError {
+pub(crate) enum LocalFleetError {
     /// The findings of `check`.
     Diagnostics(String),
     Render(String),
 }
 
-impl std::fmt::Display for SiteError {
+impl std::fmt::Display for LocalFleetError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            SiteError::Diagnostics(text) | SiteError::Render(text) => f.write_str(text),
+            LocalFleetError::Diagnostics(text) | LocalFleetError::Render(text) => f.write_str(text),
         }
     }
 }
 
-impl Site {
+impl LocalFleet {
     /// Renders the spec at a path, with an additional layer that gives every node its own directory.
     pub(crate) fn render(
         spec_files: &SpecFiles,
         spec: &Path,
         passwords: Option<Passwords>,
-    ) -> Result<Self, SiteError> {
+    ) -> Result<Self, LocalFleetError> {
         let compiled = spec_files.compile(spec);
-        let base_model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
+        let base_model = compiled
+            .checked_model()
+            .ok_or_else(|| LocalFleetError::Diagnostics(format_diagnostics(&compiled)))?;
         let dir = TempDir::with_prefix("cachewright-site-").expect("a temporary directory");
         // `CONFIG GET dir` returns the canonical path.
         let root = dir.path().canonicalize().expect("it exists");
         let layer_path = spec.with_file_name("on-this-machine.toml");
         let layer = layer(&base_model, &root, spec);
-        let compiled = spec_files.clone().with(&layer_path, layer.clone()).compile(&layer_path);
-        let model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
+        let compiled = spec_files.clone().with_file(&layer_path, layer.clone()).compile(&layer_path);
+        let model = compiled
+            .checked_model()
+            .ok_or_else(|| LocalFleetError::Diagnostics(format_diagnostics(&compiled)))?;
         let options = RenderOptions {
             secrets: passwords.as_ref().map(|source| source as _),
             ..RenderOptions::default()
         };
         let artifacts = render_all(&model, &options).map_err(|errors| {
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            SiteError::Render(lines.join("\n"))
+            LocalFleetError::Render(lines.join("\n"))
         })?;
-        let fleet = Site { model, artifacts, passwords, certificates: None, layer, dir };
+        let fleet =
+            LocalFleet { model, artifacts, passwords, certificates: None, data_dir_layer: layer, dir };
         fleet.install();
         Ok(fleet)
     }
@@ -100,14 +105,15 @@ impl Site {
         }
         for sentinel_set in &self.model.sentinels {
             for node in &sentinel_set.nodes {
-                let dir_path = node.overrides.get("dir").or_else(|| sentinel_set.shared.get("dir"));
+                let dir_path = node.overrides.get("dir").or_else(|| sentinel_set.shared_settings.get("dir"));
                 if let Some(SettingValue::Value(Value::Text(dir_path))) =
                     dir_path.map(|dir_path| &dir_path.value)
                 {
                     std::fs::create_dir_all(String::from_utf8(dir_path.clone()).unwrap()).unwrap();
                 }
                 if !sentinel_set.users.is_empty() {
-                    let users = self.artifact(&SentinelSet::dir_name(&sentinel_set.name), &node.id.0, "users.acl");
+                    let users =
+                        self.artifact(&SentinelSet::dir_name(&sentinel_set.name), &node.id.0, "users.acl");
                     let path = sentinel_set.setting(node, "aclfile").map(|setting| setting.value.clone());
                     let Some(SettingValue::Value(Value::Text(path))) = path else { panic!("no aclfile") };
                     write(Path::new(&String::from_utf8(path).unwrap()), &users.bytes, users.mode);
@@ -126,7 +132,10 @@ impl Site {
     pub(crate) fn launch<'s>(&self, server: &'s Server, deployment: &Deployment, node: &Node) -> Launch<'s> {
         let file = format!("{}.conf", deployment.target.engine.name());
         let path = self.root().join("out").join(&deployment.name.value).join(&node.id.0).join(file);
-        self.with_tls_if_required(server.launch().file(path).at(self.socket(node)), deployment.tls)
+        self.with_tls_if_required(
+            server.launch().file(path).listening_at(self.socket_addr(node)),
+            deployment.tls,
+        )
     }
 
     /// Prepares the start of a sentinel with its own file.
@@ -138,7 +147,10 @@ impl Site {
     ) -> Launch<'s> {
         let dir = format!("sentinels-{}", sentinel_set.name.value);
         let path = self.root().join("out").join(dir).join(&node.id.0).join("sentinel.conf");
-        self.with_tls_if_required(server.launch_sentinel().file(path).at(self.socket(node)), sentinel_set.tls)
+        self.with_tls_if_required(
+            server.launch_sentinel().file(path).listening_at(self.socket_addr(node)),
+            sentinel_set.tls,
+        )
     }
 
     /// Uses TLS for the client if no plain port is open.
@@ -152,7 +164,7 @@ impl Site {
     }
 
     /// The address of a node on this machine.
-    pub(crate) fn socket(&self, node: &Node) -> SocketAddrV4 {
+    pub(crate) fn socket_addr(&self, node: &Node) -> SocketAddrV4 {
         let address = &self.model.host(node.host).address.value;
         SocketAddrV4::new(loopback(address), node.port)
     }
@@ -206,7 +218,11 @@ pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> 
 pub(crate) const ADMIN: &str = "harness";
 
 /// Logs in as [`ADMIN`], if the deployment has that user.
-pub(crate) fn log_in<'s>(launch: Launch<'s>, fleet: &Site, deployment: &Deployment) -> Launch<'s> {
+pub(crate) fn with_admin_login<'s>(
+    launch: Launch<'s>,
+    fleet: &LocalFleet,
+    deployment: &Deployment,
+) -> Launch<'s> {
     let user = deployment.users.iter().find(|user| user.name.value == ADMIN);
     match (user.and_then(|user| user.passwords.first()), &fleet.passwords) {
         (Some(password), Some(passwords)) => {
@@ -218,8 +234,8 @@ pub(crate) fn log_in<'s>(launch: Launch<'s>, fleet: &Site, deployment: &Deployme
 
 /// Starts every node of a deployment.
 #[track_caller]
-pub(crate) fn start_all(fleet: &Site, server: &Server, deployment: &Deployment) -> Vec<RunningServer> {
-    let start = |node| log_in(fleet.launch(server, deployment, node), fleet, deployment).start();
+pub(crate) fn start_all(fleet: &LocalFleet, server: &Server, deployment: &Deployment) -> Vec<RunningServer> {
+    let start = |node| with_admin_login(fleet.launch(server, deployment, node), fleet, deployment).start();
     deployment.nodes.iter().map(start).collect()
 }
 

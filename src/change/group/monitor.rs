@@ -5,7 +5,7 @@
 //! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
 
 use crate::live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
-use crate::model::{AnyNode, Deployment, Model, Node, Sentinel, SentinelSet, Watch};
+use crate::model::{AnyNode, Deployment, Model, Monitor, Node, Sentinel, SentinelSet};
 use crate::servers::catalog::sentinel::{SentinelScope, directive, directives};
 
 use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
@@ -28,31 +28,31 @@ pub(in crate::change) fn compare(
             continue;
         };
         let (Ok(differences), Ok(monitored)) = (&mut report.outcome, &reported.monitored) else { continue };
-        for (deployment, primary, watch) in model.watches(set) {
+        for (deployment, primary, monitor) in model.monitored_deployments(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
-            let comparison = WatchComparison {
+            let comparison = MonitorComparison {
                 model,
-                set,
+                sentinel_set: set,
                 sentinel,
                 deployment,
                 initial_primary,
-                watch,
+                monitor,
                 reported,
                 states: &by_name,
             };
-            comparison.compare(monitored.get(&watch.master_name), differences);
+            comparison.compare(monitored.get(&monitor.master_name), differences);
         }
     }
 }
 
 /// One sentinel's view of one deployment.
-struct WatchComparison<'s> {
+struct MonitorComparison<'s> {
     model: &'s Model,
-    set: &'s SentinelSet,
+    sentinel_set: &'s SentinelSet,
     sentinel: &'s Sentinel,
     deployment: &'s Deployment,
     initial_primary: &'s Node,
-    watch: &'s Watch,
+    monitor: &'s Monitor,
     reported: &'s SentinelState,
     states: &'s StateIndex<'s>,
 }
@@ -66,44 +66,44 @@ enum PrimaryMatch<'s> {
     NotInSpec,
 }
 
-impl<'s> WatchComparison<'s> {
+impl<'s> MonitorComparison<'s> {
     fn compare(&self, fields: Option<&InfoFields>, out: &mut Vec<Change>) {
         let Some(fields) = fields else {
-            out.push(self.not_watched());
+            out.push(self.not_monitored_change());
             return;
         };
-        self.options(fields, out);
+        self.compare_options(fields, out);
         let primary = self.known_primary(fields);
-        out.extend(self.address(fields, &primary));
-        out.extend(self.state(fields));
-        let Some(peers) = self.reported.peers.get(&self.watch.master_name) else { return };
+        out.extend(self.compare_primary_address(fields, &primary));
+        out.extend(self.check_primary_state(fields));
+        let Some(peers) = self.reported.peers.get(&self.monitor.master_name) else { return };
         if let PrimaryMatch::Node(primary) = primary {
-            self.replicas(primary, peers, out);
+            self.compare_replicas(primary, peers, out);
         }
-        self.sentinels(peers, out);
-        out.extend(self.failover_quorum(fields, peers));
+        self.compare_sentinels(peers, out);
+        out.extend(self.check_failover_quorum(fields, peers));
     }
 
     /// The subject for a part of the monitored deployment.
     fn subject(&self, part: &str) -> Subject {
-        Subject::Watch(format!("{} {part}", self.watch.master_name))
+        Subject::Watch(format!("{} {part}", self.monitor.master_name))
     }
 
     fn changed(&self, part: &str, wanted: impl Into<String>, live: impl Into<String>) -> Change {
         let (wanted, live) = (ComparedValue::Text(wanted.into()), ComparedValue::Text(live.into()));
         Change::new(self.subject(part), ChangeClass::Changed, wanted, live)
-            .with_span(Some(self.watch.set.span))
+            .with_span(Some(self.monitor.sentinel_set.span))
     }
 
-    fn not_watched(&self) -> Change {
+    fn not_monitored_change(&self) -> Change {
         let (wanted, live) = (ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
-        Change::new(Subject::Watch(self.watch.master_name.clone()), ChangeClass::Changed, wanted, live)
-            .action(self.monitor(&[]))
-            .with_span(Some(self.watch.set.span))
+        Change::new(Subject::Watch(self.monitor.master_name.clone()), ChangeClass::Changed, wanted, live)
+            .action(self.monitor_action(&[]))
+            .with_span(Some(self.monitor.sentinel_set.span))
     }
 
     /// Commands that make the sentinel monitor the current primary with the options in the spec, after those in `preceding`.
-    fn monitor(&self, preceding: &[ServerCommand]) -> Action {
+    fn monitor_action(&self, preceding: &[ServerCommand]) -> Action {
         let Some(primary) = self.only_primary() else {
             let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
             reachable. Then run this again";
@@ -111,14 +111,14 @@ impl<'s> WatchComparison<'s> {
         };
         let (host, port) = monitored_address(self.model, self.deployment, primary);
         let port = port.to_string();
-        let name = self.watch.master_name.as_str();
-        let quorum = self.watch.quorum.value.to_string();
+        let name = self.monitor.master_name.as_str();
+        let quorum = self.monitor.quorum.value.to_string();
         let mut commands = preceding.to_vec();
         commands.push(ServerCommand::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
         let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
         // Settings of the deployment take precedence over the credentials of the sentinel set.
-        let is_overridden = |option: &str| self.watch.settings.get(option).is_some();
-        let auth = self.set.auth.as_ref();
+        let is_overridden = |option: &str| self.monitor.settings.get(option).is_some();
+        let auth = self.sentinel_set.auth.as_ref();
         if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user"))
         {
             commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
@@ -126,16 +126,17 @@ impl<'s> WatchComparison<'s> {
         if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
             commands.push(set("auth-pass").password("", &login.password.value));
         }
-        let facts = |name: &str| directive(self.set.target, name)?.at(self.reported.identity.version);
-        for setting in self.watch.settings.list() {
+        let facts =
+            |name: &str| directive(self.sentinel_set.target, name)?.at(self.reported.identity.version);
+        for setting in self.monitor.settings.list() {
             let facts = facts(&setting.name);
             let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
             if let Some(secret) = setting.secret() {
                 commands.push(set(option).password("", secret));
             } else if self.scripts_allowed() || !facts.is_some_and(|facts| facts.scripts_must_be_allowed) {
                 commands.extend(setting.lines().iter().map(|arguments| {
-                    let words = [set(option).words, arguments.clone()].concat();
-                    ServerCommand { words, ..ServerCommand::default() }
+                    let words = [set(option).args, arguments.clone()].concat();
+                    ServerCommand { args: words, ..ServerCommand::default() }
                 }));
             }
         }
@@ -155,18 +156,18 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Compares the quorum and all options in `SENTINEL MASTERS`.
-    fn options(&self, fields: &InfoFields, out: &mut Vec<Change>) {
-        let name = self.watch.master_name.as_str();
+    fn compare_options(&self, fields: &InfoFields, out: &mut Vec<Change>) {
+        let name = self.monitor.master_name.as_str();
         let set = |option: &str, value: &str| Action::command(["SENTINEL", "SET", name, option, value]);
         let live = |name: &str| fields.get(name).map_or("", String::as_str);
-        let quorum = self.watch.quorum.value.to_string();
+        let quorum = self.monitor.quorum.value.to_string();
         if live("quorum") != quorum {
             let difference = self.changed("quorum", &quorum, live("quorum"));
-            out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.watch.quorum.span)));
+            out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.monitor.quorum.span)));
         }
         // The declared settings do not apply to a different engine.
         let identity = &self.reported.identity;
-        if identity.engine != self.set.target.engine {
+        if identity.engine != self.sentinel_set.target.engine {
             return;
         }
         for directive in directives(identity.engine) {
@@ -175,7 +176,7 @@ impl<'s> WatchComparison<'s> {
             if directive.scope != SentinelScope::Primary {
                 continue;
             }
-            let declared = self.watch.settings.list().find(|setting| has_name(directive, &setting.name));
+            let declared = self.monitor.settings.list().find(|setting| has_name(directive, &setting.name));
             let wanted = value_or_default(declared, facts);
             if live(facts.name) == wanted {
                 continue;
@@ -194,8 +195,10 @@ impl<'s> WatchComparison<'s> {
     }
 
     fn scripts_allowed(&self) -> bool {
-        let settings = self.set.globals(self.sentinel);
-        settings.iter().any(|setting| setting.name == "deny-scripts-reconfig" && setting.text() == Some("no"))
+        let settings = self.sentinel_set.global_directives_for(self.sentinel);
+        settings
+            .iter()
+            .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
     }
 
     fn known_primary(&self, fields: &InfoFields) -> PrimaryMatch<'s> {
@@ -229,12 +232,12 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Compares the address of the primary. A completed failover is an expected change.
-    fn address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
+    fn compare_primary_address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
         let address_of = |node: &Node| {
             let (host, port) = monitored_address(self.model, self.deployment, node);
             format!("{host} {port}")
         };
-        let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.watch.master_name]);
+        let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.monitor.master_name]);
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
         let live = format!("{} {}", field("ip"), field("port"));
         match primary {
@@ -242,7 +245,9 @@ impl<'s> WatchComparison<'s> {
             PrimaryMatch::NotInSpec => {
                 let difference = self.changed("address", address_of(self.initial_primary), live);
                 Some(
-                    difference.action(self.monitor(&[remove])).note("the spec has no server at this address"),
+                    difference
+                        .action(self.monitor_action(&[remove]))
+                        .note("the spec has no server at this address"),
                 )
             }
             PrimaryMatch::Node(node) => {
@@ -254,7 +259,7 @@ impl<'s> WatchComparison<'s> {
                     [other] if self.is_primary(node) == Some(false) && !is_failing_over(fields) => {
                         let note = format!("{} is the primary, and this sentinel does not know it", other.id);
                         let difference = self.changed("address", address_of(other), live);
-                        Some(difference.action(self.monitor(&[remove])).note(note))
+                        Some(difference.action(self.monitor_action(&[remove])).note(note))
                     }
                     _ if node.id == self.initial_primary.id => None,
                     _ => {
@@ -272,7 +277,7 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Whether the sentinel reaches the primary.
-    fn state(&self, fields: &InfoFields) -> Option<Change> {
+    fn check_primary_state(&self, fields: &InfoFields) -> Option<Change> {
         let flags = fields.get("flags").map_or("", String::as_str);
         if let Some(down) = down_flags(flags) {
             let action =
@@ -285,7 +290,7 @@ impl<'s> WatchComparison<'s> {
         })
     }
 
-    fn replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
+    fn compare_replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.replicas) {
             Ok(known) => known,
             Err(error) => {
@@ -295,26 +300,26 @@ impl<'s> WatchComparison<'s> {
         };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
         let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
-        let InstanceMatches { missing, extra, found } = match_instances(&known, &declared);
+        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
         let part = |node: &Node| format!("replica {}", node.id);
         for index in missing {
-            if self.is_expected(nodes[index], primary) {
-                out.push(self.missing(&part(nodes[index])));
+            if self.should_know_replica(nodes[index], primary) {
+                out.push(self.missing_instance_change(&part(nodes[index])));
             }
         }
         for (instance, index) in found {
             // If we cannot reach the server either, this is reported already.
             let check_failed = self.server(nodes[index]).has_failed();
-            out.extend(self.unreachable(&part(nodes[index]), instance, check_failed));
+            out.extend(self.unreachable_instance_change(&part(nodes[index]), instance, check_failed));
         }
-        out.extend(extra.into_iter().map(|instance| self.extra("replica", instance)));
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("replica", instance)));
     }
 
     /// Whether a sentinel should know a replica. Not if the replica is not announced, or if a problem with it is
     /// reported already: it could not be checked, or does not replicate from the primary.
-    fn is_expected(&self, node: &Node, primary: &Node) -> bool {
+    fn should_know_replica(&self, node: &Node, primary: &Node) -> bool {
         let announced = self.deployment.setting(node, "replica-announced");
-        if announced.is_some_and(|setting| setting.value == OFF) {
+        if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
             return false;
         }
         match self.server(node) {
@@ -333,7 +338,7 @@ impl<'s> WatchComparison<'s> {
         }
     }
 
-    fn sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
+    fn compare_sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.sentinels) {
             Ok(known) => known,
             Err(error) => {
@@ -343,16 +348,21 @@ impl<'s> WatchComparison<'s> {
             }
         };
         let others: Vec<&Sentinel> =
-            self.set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
-        let declared: Vec<NodeAddresses> =
-            others.iter().map(|peer| NodeAddresses::for_sentinel(self.model, self.set, peer)).collect();
-        let InstanceMatches { missing, extra, found } = match_instances(&known, &declared);
+            self.sentinel_set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
+        let declared: Vec<NodeAddresses> = others
+            .iter()
+            .map(|peer| NodeAddresses::for_sentinel(self.model, self.sentinel_set, peer))
+            .collect();
+        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
         let part = |peer: &Sentinel| format!("sentinel {}", peer.id);
-        let observation = |peer: &Sentinel| self.states.sentinel(self.set, peer);
+        let observation = |peer: &Sentinel| self.states.sentinel(self.sentinel_set, peer);
         for index in missing {
             // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
             let monitors_deployment = |reported: &SentinelState| {
-                reported.monitored.as_ref().is_ok_and(|monitored| monitored.contains_key(&self.watch.master_name))
+                reported
+                    .monitored
+                    .as_ref()
+                    .is_ok_and(|monitored| monitored.contains_key(&self.monitor.master_name))
             };
             let is_expected = match observation(others[index]) {
                 Observation::NotQueried => true,
@@ -360,39 +370,44 @@ impl<'s> WatchComparison<'s> {
                 Observation::State(reported) => monitors_deployment(reported),
             };
             if is_expected {
-                out.push(self.missing(&part(others[index])));
+                out.push(self.missing_instance_change(&part(others[index])));
             }
         }
         for (instance, index) in found {
             let check_failed = observation(others[index]).has_failed();
-            out.extend(self.unreachable(&part(others[index]), instance, check_failed));
+            out.extend(self.unreachable_instance_change(&part(others[index]), instance, check_failed));
         }
-        out.extend(extra.into_iter().map(|instance| self.extra("sentinel", instance)));
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("sentinel", instance)));
     }
 
     /// A replica or a sentinel that this sentinel does not know.
-    fn missing(&self, part: &str) -> Change {
+    fn missing_instance_change(&self, part: &str) -> Change {
         let wanted = ComparedValue::Text("known".to_owned());
         let action = format!(
             "wait a minute. If that does not help, `SENTINEL RESET {}` makes this sentinel search again. Run it only while the \
             primary is up, and on one sentinel at a time",
-            quote_arg(&self.watch.master_name)
+            quote_arg(&self.monitor.master_name)
         );
         Change::new(self.subject(part), ChangeClass::Changed, wanted, ComparedValue::Absent)
             .action(Action::Manual(action))
             .note("after its start, a sentinel needs a few seconds to find the others")
-            .with_span(Some(self.watch.set.span))
+            .with_span(Some(self.monitor.sentinel_set.span))
     }
 
-    fn unreachable(&self, part: &str, instance: &KnownInstance, check_failed: bool) -> Option<Change> {
+    fn unreachable_instance_change(
+        &self,
+        part: &str,
+        instance: &KnownInstance,
+        check_failed: bool,
+    ) -> Option<Change> {
         let down = down_flags(&instance.flags).filter(|_| !check_failed)?;
         let note = "this sentinel cannot reach it";
         Some(self.changed(part, "up", down).note(note))
     }
 
     /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
-    fn extra(&self, kind: &str, instance: &KnownInstance) -> Change {
-        let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.watch.master_name));
+    fn extra_instance_change(&self, kind: &str, instance: &KnownInstance) -> Change {
+        let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.monitor.master_name));
         let (live, action) = match down_flags(&instance.flags) {
             Some(down) => {
                 let action = format!(
@@ -409,16 +424,17 @@ impl<'s> WatchComparison<'s> {
         let subject = self.subject(&format!("{kind} {}:{}", instance.host, instance.port));
         Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, ComparedValue::Text(live))
             .action(Action::Manual(action))
-            .with_span(Some(self.watch.set.span))
+            .with_span(Some(self.monitor.sentinel_set.span))
     }
 
     /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
-    fn failover_quorum(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
-        match &peers.quorum {
+    fn check_failover_quorum(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
+        match &peers.quorum_check {
             Ok(_) => None,
             Err(RequestError::ErrorReply(words)) if words.starts_with("NOQUORUM") => {
-                let declared =
-                    fields.get("quorum").is_some_and(|quorum| *quorum == self.watch.quorum.value.to_string());
+                let declared = fields
+                    .get("quorum")
+                    .is_some_and(|quorum| *quorum == self.monitor.quorum.value.to_string());
                 declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
             }
             Err(error) => {
@@ -430,7 +446,7 @@ impl<'s> WatchComparison<'s> {
 }
 
 /// `replica-announced no`.
-const OFF: crate::model::SettingValue =
+const NOT_ANNOUNCED: crate::model::SettingValue =
     crate::model::SettingValue::Value(crate::servers::value::Value::Bool(false));
 
 fn instances(

@@ -17,7 +17,7 @@ use crate::support::spec_files::SpecFiles;
 const CANARY: Canary = Canary(9999);
 
 /// Ways to write a secret instead of a reference. `@` is a placeholder for the secret.
-const FORMS: [&str; 26] = [
+const LITERAL_SECRET_FORMS: [&str; 26] = [
     "\"@\"",
     "'@'",
     "[\"@\"]",
@@ -65,7 +65,7 @@ impl Drop for CaseCounter {
 }
 
 /// A few representative references: a directive, a key, a list of passwords, and one for sentinels.
-fn sample(canary_spec: &CanarySpec) -> Vec<Reference> {
+fn representative_references(canary_spec: &CanarySpec) -> Vec<SecretRefRanges> {
     let mut seen = BTreeSet::new();
     let mut all = distinct_references(canary_spec);
     let kinds = ["requirepass", "password", "passwords", "key-file-password", "auth-pass", "sentinel-pass"];
@@ -83,7 +83,7 @@ type Render = fn(&Diagnostics, &Sources, &PrintOptions<'_>) -> String;
 #[track_caller]
 fn assert_no_leak(compiled: &Compiled, description: &str) {
     assert!(!compiled.diagnostics.is_empty(), "{description}: nothing is found");
-    let secrets = compiled.secrets();
+    let secrets = compiled.secret_spans();
     for (render, color) in [(human::render as Render, false), (human::render, true), (json::render, false)] {
         let options = PrintOptions { color, redact: &secrets };
         let text = render(&compiled.diagnostics, &compiled.sources, &options);
@@ -95,16 +95,16 @@ fn assert_no_leak(compiled: &Compiled, description: &str) {
 
 fn compile(text: &str) -> Compiled {
     let path = Path::new("spec.toml");
-    SpecFiles::default().with(path, text.to_owned()).compile(path)
+    SpecFiles::default().with_file(path, text.to_owned()).compile(path)
 }
 
 /// The byte ranges of a secret reference and its key.
-struct Reference {
+struct SecretRefRanges {
     key: std::ops::Range<usize>,
     value: std::ops::Range<usize>,
 }
 
-fn references(text: &str) -> Vec<Reference> {
+fn references(text: &str) -> Vec<SecretRefRanges> {
     let mut found = Vec::new();
     for (index, _) in text.match_indices("{ env = \"").chain(text.match_indices("{ file = \"")) {
         let end = index + text[index..].find('}').unwrap() + 1;
@@ -113,14 +113,14 @@ fn references(text: &str) -> Vec<Reference> {
             before.rfind(|c: char| !c.is_ascii_alphanumeric() && c != '-').map_or(0, |index| index + 1);
         // Skip list items after the first, because no key directly precedes them.
         if !before.ends_with(',') {
-            found.push(Reference { key: from..before.len(), value: index..end });
+            found.push(SecretRefRanges { key: from..before.len(), value: index..end });
         }
     }
     found
 }
 
 /// One reference per distinct key, separately for servers and sentinels.
-fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
+fn distinct_references(canary_spec: &CanarySpec) -> Vec<SecretRefRanges> {
     let mut seen = BTreeSet::new();
     let mut all = references(&canary_spec.text);
     all.sort_by_key(|reference| reference.value.start);
@@ -136,7 +136,12 @@ fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
 
 /// Replaces a secret reference with a literal secret written as `form`, and asserts that no diagnostic shows it.
 #[track_caller]
-fn try_form(cases: &mut CaseCounter, canary_spec: &CanarySpec, reference: &Reference, form: &str) {
+fn assert_form_is_redacted(
+    cases: &mut CaseCounter,
+    canary_spec: &CanarySpec,
+    reference: &SecretRefRanges,
+    form: &str,
+) {
     let mut text = canary_spec.text.clone();
     text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
     let table_text = canary_spec.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
@@ -146,11 +151,11 @@ fn try_form(cases: &mut CaseCounter, canary_spec: &CanarySpec, reference: &Refer
 #[test]
 fn redacted_at_every_key() {
     let mut cases = CaseCounter(0);
-    for canary_spec in CanarySpec::newest() {
+    for canary_spec in CanarySpec::for_newest_versions() {
         for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
             // A different form in each place.
-            for form in ["\"@\"", FORMS[index % FORMS.len()]] {
-                try_form(&mut cases, &canary_spec, reference, form);
+            for form in ["\"@\"", LITERAL_SECRET_FORMS[index % LITERAL_SECRET_FORMS.len()]] {
+                assert_form_is_redacted(&mut cases, &canary_spec, reference, form);
             }
         }
     }
@@ -159,10 +164,10 @@ fn redacted_at_every_key() {
 #[test]
 fn redacted_in_every_form() {
     let mut cases = CaseCounter(0);
-    let canary_spec = CanarySpec::newest().next().unwrap();
-    for reference in sample(&canary_spec) {
-        for form in FORMS {
-            try_form(&mut cases, &canary_spec, &reference, form);
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
+    for reference in representative_references(&canary_spec) {
+        for form in LITERAL_SECRET_FORMS {
+            assert_form_is_redacted(&mut cases, &canary_spec, &reference, form);
         }
     }
 }
@@ -201,7 +206,7 @@ fn misspelled(key: &str) -> Vec<String> {
 fn redacted_under_misspelled_keys() {
     let mut cases = CaseCounter(0);
     // Both engines have nearly the same keys.
-    let canary_spec = CanarySpec::newest().nth(1).unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().nth(1).unwrap();
     for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
         let key = &canary_spec.text[reference.key.clone()];
         for (typo, other) in misspelled(key).into_iter().enumerate().filter(|(_, other)| other != key) {
@@ -220,8 +225,8 @@ fn redacted_under_misspelled_keys() {
 #[test]
 fn redacted_next_to_syntax_errors() {
     let mut cases = CaseCounter(0);
-    for canary_spec in CanarySpec::newest().take(1) {
-        for reference in sample(&canary_spec) {
+    for canary_spec in CanarySpec::for_newest_versions().take(1) {
+        for reference in representative_references(&canary_spec) {
             for (before, after) in [
                 ("", " = 1"),
                 ("", ", nonsense"),
@@ -248,8 +253,8 @@ fn redacted_next_to_syntax_errors() {
 #[test]
 fn redacted_after_wrong_separators() {
     let mut cases = CaseCounter(0);
-    let canary_spec = CanarySpec::newest().next().unwrap();
-    for reference in sample(&canary_spec) {
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
+    for reference in representative_references(&canary_spec) {
         for separator in [" , ", ", ", " ; ", " ", " => ", " = , ", " == ", "\n", " , , ", ") "] {
             let mut text = canary_spec.text.clone();
             text.replace_range(
@@ -268,24 +273,27 @@ fn redacted_after_wrong_separators() {
 #[test]
 fn redacted_in_layers() {
     let mut cases = CaseCounter(0);
-    for canary_spec in CanarySpec::newest().take(1) {
+    for canary_spec in CanarySpec::for_newest_versions().take(1) {
         let value: toml::Value = toml::from_str(&canary_spec.text).unwrap();
         let json = serde_json::to_string_pretty(&value).unwrap();
         let top = |layer: &str| {
             canary_spec.text.replacen("format = 1\n", &format!("format = 1\nextends = [\"{layer}\"]\n"), 1)
         };
         let main = Path::new("spec.toml");
-        for reference in sample(&canary_spec) {
+        for reference in representative_references(&canary_spec) {
             let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
-            let spec_files = SpecFiles::default().with(Path::new("base.toml"), text.clone());
+            let spec_files = SpecFiles::default().with_file(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
-            let compiled = spec_files.clone().with(main, top("base.toml")).compile(main);
+            let compiled = spec_files.clone().with_file(main, top("base.toml")).compile(main);
             let found = compiled.diagnostics.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
             assert!(found, "{}", &canary_spec.text[reference.key.clone()]);
             cases.assert_no_leak(&compiled, "a layer of TOML below");
             let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
-            cases.assert_no_leak(&spec_files.with(main, only.to_owned()).compile(main), "a layer of TOML");
+            cases.assert_no_leak(
+                &spec_files.with_file(main, only.to_owned()).compile(main),
+                "a layer of TOML",
+            );
 
             let written = &canary_spec.text[reference.value.clone()];
             let parsed: toml::Table = toml::from_str(&format!("v = {written}")).unwrap();
@@ -306,8 +314,8 @@ fn redacted_in_layers() {
                 let mut json = json.clone();
                 json.replace_range(open..close, &form.replace('@', &CANARY.value()));
                 let spec_files = SpecFiles::default()
-                    .with(Path::new("base.json"), json)
-                    .with(main, only.replace(".toml", ".json"));
+                    .with_file(Path::new("base.json"), json)
+                    .with_file(main, only.replace(".toml", ".json"));
                 cases.assert_no_leak(&spec_files.compile(main), &format!("{form} in a layer of JSON"));
             }
         }
@@ -318,7 +326,7 @@ fn redacted_in_layers() {
 /// `why` shows none, neither as a value nor in source excerpts.
 #[test]
 fn redacted_in_removed_tables() {
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let dir = canary_spec.dir.path();
     let secret = CANARY.value();
     let base = format!(
@@ -329,9 +337,12 @@ fn redacted_in_removed_tables() {
     std::fs::write(dir.join("base.toml"), &base).unwrap();
     let text = canary_spec.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
-    std::fs::write(canary_spec.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
-    let compiled =
-        pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
+    std::fs::write(canary_spec.spec_path(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
+    let compiled = pipeline::compile(
+        &canary_spec.spec_path(),
+        &SpecFiles::default(),
+        Date { year: 2026, month: 1, day: 1 },
+    );
     let found = compiled.diagnostics.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.diagnostics);
     for args in [
@@ -348,7 +359,7 @@ fn redacted_in_removed_tables() {
 #[test]
 fn redacted_in_acl_rules() {
     let mut cases = CaseCounter(0);
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     for rules in [
         "\"~* >@ +@read\"",
         "\"~* <@ +@read\"",
@@ -380,11 +391,11 @@ fn redacted_in_acl_rules() {
 /// No command that prints diagnostics or parts of the model shows a literal secret.
 #[test]
 fn redacted_by_every_command() {
-    for canary_spec in CanarySpec::newest().take(1) {
-        for reference in sample(&canary_spec).into_iter().take(3) {
+    for canary_spec in CanarySpec::for_newest_versions().take(1) {
+        for reference in representative_references(&canary_spec).into_iter().take(3) {
             let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
-            std::fs::write(canary_spec.spec(), text).unwrap();
+            std::fs::write(canary_spec.spec_path(), text).unwrap();
             for args in [
                 &["check", "spec.toml"][..],
                 &["check", "spec.toml", "--format", "json"],
@@ -412,7 +423,7 @@ fn redacted_by_every_command() {
 #[test]
 fn redacted_in_templates() {
     let mut cases = CaseCounter(0);
-    for canary_spec in CanarySpec::newest() {
+    for canary_spec in CanarySpec::for_newest_versions() {
         for line in [
             "requirepass {{ \"@\" | nope }}",
             "requirepass {{ '@' | shell | nope(1) }}",
@@ -442,9 +453,9 @@ fn redacted_in_templates() {
 /// `password`) that suggests a secret.
 #[test]
 fn secrets_that_cannot_be_detected() {
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
-    let secrets = compiled.secrets();
+    let secrets = compiled.secret_spans();
     let options = PrintOptions { color: false, redact: &secrets };
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
     assert!(CANARY.is_in(text.as_bytes()), "docs/secrets.md can say better now:\n{text}");
@@ -457,10 +468,13 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     crate::support::files::write(&templates.join("own.j2"), text.as_bytes(), 0o600);
     let spec = canary_spec.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
-    std::fs::write(canary_spec.spec(), spec).unwrap();
-    let mut compiled =
-        pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
-    compiled.try_templates();
+    std::fs::write(canary_spec.spec_path(), spec).unwrap();
+    let mut compiled = pipeline::compile(
+        &canary_spec.spec_path(),
+        &SpecFiles::default(),
+        Date { year: 2026, month: 1, day: 1 },
+    );
+    compiled.check_custom_templates();
     let read = !compiled.diagnostics.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
     let rules: Vec<&'static Rule> = compiled.diagnostics.iter().map(|finding| finding.rule).collect();
     assert!(read && !rules.is_empty(), "{line}: {rules:?}");
@@ -469,7 +483,7 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
 
 #[test]
 fn redacted_in_templates_by_every_command() {
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     for line in ["requirepass {{ \"@\" | nope }}", "requirepass {% @ %}"] {
         compile_with_template(&canary_spec, line);
         for args in [

@@ -29,15 +29,15 @@ fn assert_debug_is_redacted(description: &str, value: &dyn Debug) {
     }
 }
 
-fn compiled(text: String) -> cachewright::pipeline::Compiled {
+fn compile_text(text: String) -> cachewright::pipeline::Compiled {
     let path = Path::new("spec.toml");
-    SpecFiles::default().with(path, text).compile(path)
+    SpecFiles::default().with_file(path, text).compile(path)
 }
 
 #[test]
 fn rendered_secrets_are_redacted() {
-    for canary_spec in CanarySpec::newest() {
-        let checked = compiled(canary_spec.text.clone()).take_checked().unwrap();
+    for canary_spec in CanarySpec::for_newest_versions() {
+        let checked = compile_text(canary_spec.text.clone()).take_checked_model().unwrap();
         let options = RenderOptions { secrets: Some(&canary_spec), ..RenderOptions::default() };
         assert_debug_is_redacted("options", &options);
         let artifacts = render_all(&checked, &options).unwrap();
@@ -70,7 +70,7 @@ fn secret_types_are_redacted() {
 /// Literal secrets in a spec are also hidden in everything derived from it.
 #[test]
 fn literal_secrets_are_redacted() {
-    let canary_spec = CanarySpec::newest().next().unwrap();
+    let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let value = Canary(1).value();
     for (from, to) in [
         (".plain.config]\n", format!(".plain.config]\nrequirepas = \"{value}\"\n")),
@@ -80,7 +80,7 @@ fn literal_secrets_are_redacted() {
         ("{ env = \"S20\" }", format!("\"{value}\"")),
         ("~* +@read\"", format!("~* >{value} +@read\"")),
     ] {
-        let compiled = compiled(canary_spec.text.replacen(from, &to, 1));
+        let compiled = compile_text(canary_spec.text.replacen(from, &to, 1));
         assert!(!compiled.diagnostics.is_empty(), "{to}");
         assert_debug_is_redacted(&format!("what was made of {to}"), &compiled);
         assert_debug_is_redacted(&format!("the model of {to}"), &compiled.model);
