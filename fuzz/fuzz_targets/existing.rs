@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use cachewright::import::{ConfigKind, ServerFiles};
-use cachewright::pipeline::existing::check_existing;
+use cachewright::pipeline::existing::check_config_files;
 use cachewright::pipeline::import::import;
 use cachewright::report::{PrintOptions, human};
 use cachewright::spec::{Date, NoFiles};
@@ -17,13 +17,13 @@ fuzz_target!(|text: &str| {
     if let Some(kind) = ConfigKind::detect(path, text) {
         let release = Some("7.0".parse().unwrap()).filter(|_| kind != ConfigKind::Memcached);
         let files = ServerFiles::read(kind, path, text.to_owned(), &NoFiles);
-        let checked = check_existing(&files, release, today);
+        let checked = check_config_files(&files, release, today);
         human::render(
             &checked.diagnostics,
             &checked.sources,
             &PrintOptions { color: false, redact: &checked.secret_spans() },
         );
         let _ = import("fuzz", &[files], release, today);
-        check_existing(&ServerFiles::from_command_line(text, &NoFiles), release, today);
+        check_config_files(&ServerFiles::from_command_line(text, &NoFiles), release, today);
     }
 });

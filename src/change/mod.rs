@@ -46,7 +46,7 @@ pub struct NodeReport<'m> {
     pub node: AnyNode<'m>,
     /// The differences, or why the node could not be checked.
     pub outcome: Result<Vec<Change>, live::Error>,
-    /// Differences that a baseline accepts: [`Baseline::apply`] moves them here.
+    /// Differences that a baseline accepts: `Baseline::apply` moves them here.
     pub accepted: Vec<AcceptedChange>,
 }
 

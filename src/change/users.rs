@@ -190,7 +190,7 @@ impl AclComparison {
             return unreadable_password.into_iter().collect();
         }
         let missing = missing_passwords(&subject, declared, &wanted, &actual);
-        missing.into_iter().chain(other_passwords(&subject, declared, &wanted, &actual)).collect()
+        missing.into_iter().chain(extra_passwords(&subject, declared, &wanted, &actual)).collect()
     }
 
     /// How to give a user the permissions in the spec.
@@ -207,7 +207,7 @@ impl AclComparison {
             return Action::Risky { risk: risk.to_owned(), user: None, commands };
         }
         let commands = self.setuser_commands(name, declared, wanted, actual);
-        if !may_disconnect(declared, wanted, actual) {
+        if !may_revoke_access(declared, wanted, actual) {
             return Action::Commands(commands);
         }
         let risk = "clients that use it may lose their login or rights. See who they are".to_owned();
@@ -438,25 +438,25 @@ fn missing_passwords(
     })
 }
 
-/// What [`other_passwords`] reports, so that `diff` can recognize it.
-pub(super) const OTHER_PASSWORD: &str = "other password";
+/// What [`extra_passwords`] reports, so that `diff` can recognize it.
+pub(super) const EXTRA_PASSWORD: &str = "other password";
 
 /// Passwords of a user that are not in the spec.
-fn other_passwords(
+fn extra_passwords(
     subject: &Subject,
     declared: &ExpectedUser,
     wanted: &EffectiveUser,
     actual: &EffectiveUser,
 ) -> Option<Change> {
     let count = actual.hashes.difference(&wanted.hashes).count();
-    let live = ComparedValue::Text(pluralize(count, OTHER_PASSWORD));
+    let live = ComparedValue::Text(pluralize(count, EXTRA_PASSWORD));
     let verb = if count == 1 { "is" } else { "are" };
     let name = subject.name().unwrap_or_default();
     (count > 0).then(|| {
         let reset = ServerCommand::new(["ACL", "SETUSER", name, "resetpass"]);
         let commands = with_all_passwords(reset, name, declared);
         let risk = "clients with other passwords than in the spec can then no longer log in. Make sure that none of these uses one";
-        let action = if may_disconnect(declared, wanted, actual) {
+        let action = if may_revoke_access(declared, wanted, actual) {
             Action::Risky { risk: risk.to_owned(), user: Some(name.to_owned()), commands }
         } else {
             Action::Commands(commands)
@@ -474,7 +474,7 @@ fn is_usable_without_password(state: &EffectiveUser) -> bool {
 }
 
 /// Whether clients could lose their login or permissions.
-fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &EffectiveUser) -> bool {
+fn may_revoke_access(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &EffectiveUser) -> bool {
     let (to, from) = (&wanted.permissions, &actual.permissions);
     let can_log_in = from.enabled && (from.nopass || !actual.hashes.is_empty());
     let keeps_login = to.enabled

@@ -21,9 +21,9 @@ pub(crate) fn version_warnings(
     let mut by_version: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, NodeState)>> = BTreeMap::new();
     for entry @ (_, state) in states {
         let identity = match state {
-            NodeState::Server(reported) => &reported.identity,
-            NodeState::Sentinel(reported) => &reported.identity,
-            NodeState::Memcached(reported) => &reported.identity,
+            NodeState::Server(unsilenced) => &unsilenced.identity,
+            NodeState::Sentinel(unsilenced) => &unsilenced.identity,
+            NodeState::Memcached(unsilenced) => &unsilenced.identity,
             NodeState::Unknown(_) => continue,
         };
         // Forks have their own version numbers.
@@ -35,10 +35,10 @@ pub(crate) fn version_warnings(
         |node: &AnyNode<'_>| lint_level(model, today, exposed_version::RULE, node.owner()).is_none();
     let mut warnings = Vec::new();
     for ((engine, version), states) in by_version {
-        let reported: Vec<_> = states.iter().copied().filter(|(node, _)| !is_silenced(node)).collect();
+        let unsilenced: Vec<_> = states.iter().copied().filter(|(node, _)| !is_silenced(node)).collect();
         warnings.extend(
-            vulnerability_warning(engine, version, &reported)
-                .map(|title| warning(exposed_version::RULE, &reported[0].0, title)),
+            vulnerability_warning(engine, version, &unsilenced)
+                .map(|title| warning(exposed_version::RULE, &unsilenced[0].0, title)),
         );
         warnings.extend(
             unknown_settings_warning(engine, version, &states)
@@ -58,7 +58,7 @@ fn vulnerability_warning(
     states: &[&(AnyNode<'_>, NodeState)],
 ) -> Option<String> {
     let uses = |name: &str| {
-        states.iter().copied().filter_map(server).any(|(_, reported)| is_setting_enabled(reported, name))
+        states.iter().copied().filter_map(server).any(|(_, unsilenced)| is_setting_enabled(unsilenced, name))
     };
     let exposure = known_vulnerabilities(engine, version, uses).filter(|_| !states.is_empty())?;
     let ids: Vec<&str> =
@@ -80,7 +80,7 @@ fn unknown_settings_warning(
 ) -> Option<String> {
     let servers = states.iter().copied().filter_map(server);
     let count = servers
-        .map(|(target, reported)| count_unknown_settings(target, version, reported))
+        .map(|(target, unsilenced)| count_unknown_settings(target, version, unsilenced))
         .max()
         .filter(|count| *count > 0)?;
     let (settings, engine) = (pluralize(count, "setting"), engine.title());
@@ -89,7 +89,9 @@ fn unknown_settings_warning(
 
 fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target, &'h ServerState)> {
     match (node, state) {
-        (AnyNode::Server(deployment, _), NodeState::Server(reported)) => Some((&deployment.target, reported)),
+        (AnyNode::Server(deployment, _), NodeState::Server(unsilenced)) => {
+            Some((&deployment.target, unsilenced))
+        }
         _ => None,
     }
 }

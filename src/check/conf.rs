@@ -190,7 +190,7 @@ impl<'d> Validator<'d> {
                 .then_some(LineError::UnknownDirective(unknown));
             return self.push(index, line.span(), None, None, problem);
         };
-        let newest = directive.within(self.target.versions).last();
+        let newest = directive.revisions_in(self.target.versions).last();
         let special = newest.and_then(|facts| match facts.kind {
             catalog::ValueKind::Special(special) => Some(special),
             _ => None,
@@ -346,7 +346,7 @@ fn settings(doc: &ConfDoc, target: &Target) -> FileSettings {
     for (_, line) in doc.directives() {
         let Some(directive) = catalog::directive(target, &line.lowercase_name()) else { continue };
         settings.has_user_lines |= line.has_name("user");
-        let Some(facts) = directive.within(target.versions).last() else { continue };
+        let Some(facts) = directive.revisions_in(target.versions).last() else { continue };
         let args = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         lines.entry(facts.name).or_insert_with(|| (directive, Vec::new())).1.push(args);
     }

@@ -45,7 +45,7 @@ pub(super) fn read_sentinel(
         if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
             secrets.spans.extend(args.iter().map(|arg| source_span(*source, arg.span)));
         }
-        let facts = known.and_then(|known| known.within(target.versions).last());
+        let facts = known.and_then(|known| known.revisions_in(target.versions).last());
         if facts.is_some_and(|facts| args.len() > facts.args.len()) {
             // Sentinel rejects a line with too many arguments.
             continue;

@@ -64,7 +64,8 @@ impl ServerTables {
     fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut ImportedSecrets) {
         let Some((source, last)) = lines.last() else { return };
         let known = catalog::directive(target, &last.lowercase_name());
-        let known = known.and_then(|directive| Some((directive, directive.within(target.versions).last()?)));
+        let known =
+            known.and_then(|directive| Some((directive, directive.revisions_in(target.versions).last()?)));
         let Some(value) = spec_value(lines, known, secrets) else { return };
         let overrode = match known {
             Some((_, facts)) if facts.repeat != RepeatBehavior::LastWins => Vec::new(),

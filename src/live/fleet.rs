@@ -63,7 +63,7 @@ pub struct FleetAccess<'a> {
     pub tls_cli_args: Vec<String>,
     /// Address overrides for tunnels and NAT, keyed by the address in the spec, such as `10.0.1.11:6379`.
     pub address_overrides: BTreeMap<String, Address>,
-    /// The user guarantees that no memcached runs with `-N`; see [`observe_memcached`].
+    /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
     pub without_napi_ids: bool,
     /// Resolves the spec's secret references.
     pub secrets: &'a dyn SecretSource,

@@ -82,7 +82,7 @@ pub(crate) fn readable_config<'d>(
 /// The settings that some version of an engine shows only when requested by name.
 pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
     let hidden = |directive: &'static Directive| {
-        let mut facts = directive.within(target.versions);
+        let mut facts = directive.revisions_in(target.versions);
         facts.find(|facts| facts.shown == ConfigGetVisibility::ByExactName).map(|facts| facts.name)
     };
     directives(target).iter().filter_map(hidden).collect()

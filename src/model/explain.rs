@@ -113,7 +113,7 @@ impl<'m> Explainer<'m> {
         let target = self.node.target();
         let (engine, versions) = (target.engine, target.versions);
         let directive = catalog::directive(target, name);
-        let facts = directive.and_then(|directive| directive.within(versions).last());
+        let facts = directive.and_then(|directive| directive.revisions_in(versions).last());
         // Module settings can be set without being in the catalog.
         if let Some(setting) = self.node.setting(facts.map_or(name, |facts| facts.name)) {
             return Ok(self.explain_setting(setting));
@@ -144,7 +144,8 @@ impl<'m> Explainer<'m> {
             let similar = memcached::suggest(versions, name).first().copied();
             return Err(NoSuchSetting::Unknown { engine, similar });
         };
-        let facts = option.within(versions).last().ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let facts =
+            option.revisions_in(versions).last().ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
         let source = self.invalid_or_unset(option.name, facts.default.or(Some("off")));
         Ok(Explanation { key: ExplainedKey::Plain(option.name), source })
     }
@@ -158,7 +159,7 @@ impl<'m> Explainer<'m> {
     ) -> Option<Vec<Explanation<'m>>> {
         let target = &sentinel_set.target;
         let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
-        let facts = directive.within(target.versions).last()?;
+        let facts = directive.revisions_in(target.versions).last()?;
         let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
             let monitors = self.model.monitored_deployments(sentinel_set);
             monitors
@@ -211,7 +212,8 @@ impl<'m> Explainer<'m> {
     fn explain_setting(&self, setting: &'m Setting) -> Explanation<'m> {
         let target = self.node.target();
         let default = if target.engine == Engine::Memcached {
-            memcached::option(&setting.name).and_then(|option| option.within(target.versions).last()?.default)
+            memcached::option(&setting.name)
+                .and_then(|option| option.revisions_in(target.versions).last()?.default)
         } else {
             setting.directive.and_then(|directive| directive.at(last_known_version(target))?.default)
         };

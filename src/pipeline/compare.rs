@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::Compiled;
-use super::existing::check_existing;
+use super::existing::check_config_files;
 use super::fix::{EditedFile, FixOutcome};
 use super::input::Input;
 use super::upgrade::{new_diagnostics, restrict_to_config_files, upgrade_edits};
@@ -115,7 +115,7 @@ impl UpgradeRequest<'_> {
         let Some(current) = self.from.or(server.release) else { return Vec::new() };
         let (engine, versions) = self.to;
         let target = Release { engine: engine.unwrap_or(current.engine), versions };
-        let check = |release| check_existing(server, Some(release), today);
+        let check = |release| check_config_files(server, Some(release), today);
         let upgraded = FixOutcome { compiled: vec![check(target)], ..FixOutcome::default() };
         let mut batches = new_diagnostics(&check(current).diagnostics, &upgraded);
         for batch in &mut batches {

@@ -11,7 +11,7 @@ use crate::spec::{Date, Layers};
 
 /// Checks the files of one server, against the requested or detected release, or else against the newest one that
 /// accepts them. If none does, the one with the fewest errors is used.
-pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
+pub fn check_config_files(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
     if let Some(release) = requested.or(files.release) {
         return Compiled {
             version_note: Some(format!("checked for {release}")),
@@ -100,7 +100,7 @@ pub(super) fn compile_for_release(
     if matches!(files.kind, ConfigKind::Server | ConfigKind::Sentinel) {
         report_rejected_lines(files, &target, &mut compiled.diagnostics);
     }
-    // A user can only be declared once (6.x takes the last line; measured on 7.0.15).
+    // Since 7.0, a duplicate user is an error (verified on 7.0.15). 6.x uses the last line.
     if versions.first >= Version::new(7, 0, 0) {
         let duplicates = files.users_declared_twice().map(|(span, name)| {
             Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))

@@ -9,7 +9,7 @@ pub(crate) use lines::LineReport;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::existing::{check_existing, compile_for_release};
+use super::existing::{check_config_files, compile_for_release};
 use super::{Compiled, compile_layers};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span};
 use crate::import::{
@@ -54,7 +54,7 @@ pub fn import(
     let target = |files: &ServerFiles| {
         let checked = match &files.live {
             Some(running) => return Ok(running.target),
-            None => check_existing(files, release, today),
+            None => check_config_files(files, release, today),
         };
         let hard_errors = checked.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
         errors.extend(hard_errors.filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?))));

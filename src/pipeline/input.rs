@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::existing::check_existing;
+use super::existing::check_config_files;
 use super::fix::{self, EditedFile};
 use super::import::import;
 use super::{Compiled, compile, compile_modified};
@@ -128,7 +128,7 @@ impl Input {
                 name,
                 Compiled {
                     has_skipped_files: self.has_skipped_files,
-                    ..check_existing(server, release, today)
+                    ..check_config_files(server, release, today)
                 },
             )
         };
@@ -193,7 +193,7 @@ pub(crate) fn check_command(
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
     let reader = reader.server_config_reader();
-    let compiled = check_existing(&ServerFiles::from_command_line(command, &reader), release, today);
+    let compiled = check_config_files(&ServerFiles::from_command_line(command, &reader), release, today);
     Compiled { has_skipped_files: reader.has_skipped_files(), ..compiled }
 }
 

@@ -1,4 +1,4 @@
-//! Diagnostics as JSON, for programs. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could
+//! Diagnostics as JSON, for programs. `docs/json.md` describes the document. Raise `VERSION` with every change that could
 //! break a reader.
 
 use serde::Serialize;

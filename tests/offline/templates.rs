@@ -83,9 +83,9 @@ fn with_artifact(per: &str, path: &str) -> String {
 
 #[test]
 fn templates_can_extend_and_import() {
-    let own = "{% extends \"base.j2\" %}{% from \"parts/macros.j2\" import line %}{% block head %}{{ line(spec) }}{% endblock %}";
+    let custom = "{% extends \"base.j2\" %}{% from \"parts/macros.j2\" import line %}{% block head %}{{ line(spec) }}{% endblock %}";
     let files = [
-        ("templates/a.j2", own),
+        ("templates/a.j2", custom),
         ("templates/base.j2", "{% block head %}{% endblock %}\n{{ hosts|length > 1 }}\n"),
         ("templates/parts/macros.j2", "{% macro line(text) %}# {{ text|one_line }}{% endmacro %}"),
     ];
@@ -97,14 +97,17 @@ fn templates_can_extend_and_import() {
 #[test]
 fn built_in_template_names_are_rejected() {
     for name in ["redis.conf.j2", "sentinel.conf.j2", "memcached.conf.j2", "server.service.j2"] {
-        let own = format!("templates/{name}");
-        let files = [(own.as_str(), "{{ directives }}\n"), ("templates/a.j2", "x\n")];
+        let custom = format!("templates/{name}");
+        let files = [(custom.as_str(), "{{ directives }}\n"), ("templates/a.j2", "x\n")];
         let page = check_transcript(&with_artifact("node", "a"), &files);
         let title =
             format!("error[invalid-template]: `{name}` does not replace our own template of that name");
         assert!(page.contains(&title), "{page}");
-        let used = with_artifact("node", "a").replace("a.j2", name);
-        assert_eq!(rendered(spec_dir(&used, &[(&own, "x\n")]).path(), "carts/cache-b/a"), "x\n");
+        let spec_using_template = with_artifact("node", "a").replace("a.j2", name);
+        assert_eq!(
+            rendered(spec_dir(&spec_using_template, &[(&custom, "x\n")]).path(), "carts/cache-b/a"),
+            "x\n"
+        );
     }
 }
 

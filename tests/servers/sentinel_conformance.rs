@@ -57,7 +57,7 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostnamePolicy, targ
     let args = match (directive.scope, args.split_first()) {
         (SentinelScope::Global, _) => args,
         (SentinelScope::Primary, Some((primary, rest))) => {
-            // Without an ID, the line is skipped before the name is resolved.
+            // Without an ID, the line is skipped before the primary is looked up.
             let skipped = directive.name == "known-sentinel" && rest.len() == 2;
             let is_monitored = primaries.contains(primary);
             if !skipped && is_monitored == (directive.name == "monitor") {
@@ -71,7 +71,7 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostnamePolicy, targ
         return Prediction::Rejected;
     }
     let (min_count, max_count) = facts.arity();
-    if (min_count..=max_count).contains(&args.len()) && depends_on_host(facts, args, names, target) {
+    if (min_count..=max_count).contains(&args.len()) && depends_on_environment(facts, args, names, target) {
         return Prediction::Skipped;
     }
     match validate_sentinel(directive, args, names, target).verdict {
@@ -81,7 +81,12 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostnamePolicy, targ
 }
 
 /// Whether the result depends on the machine.
-fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostnamePolicy, target: &Target) -> bool {
+fn depends_on_environment(
+    facts: &SentinelFacts,
+    args: &[String],
+    names: HostnamePolicy,
+    target: &Target,
+) -> bool {
     let resolves_at_startup = !behaviour(target.engine, target.versions.first).unwrap().host_names;
     facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
         SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
@@ -240,7 +245,7 @@ struct Case {
     names: HostnamePolicy,
 }
 
-/// A name for a primary that a single change cannot turn into another one.
+/// A name for a primary that no single mutation turns into another's.
 fn primary_name(number: usize) -> String {
     format!("p{number:05}q")
 }
@@ -346,7 +351,7 @@ fn parse_pass(line: &str) -> u8 {
 /// while accepted ones share a few runs.
 const SAMPLE_ONE_IN: usize = 8;
 
-/// Tests cases that share a queue and a `HostNames` mode. Returns the numbers of tried and skipped lines, and the
+/// Tests cases that share a queue and a `HostnamePolicy`. Returns the numbers of tried and skipped lines, and the
 /// mismatches. `offset` selects the sample.
 fn try_chunk(
     server: &Server,
@@ -418,9 +423,9 @@ fn verdicts_agree() {
             for _ in 0..std::thread::available_parallelism().map_or(2, usize::from) {
                 scope.spawn(|| {
                     while let Some(chunk) = chunks.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (count, left, mismatches) = try_chunk(server, offset, &target, chunk);
+                        let (count, skipped_count, mismatches) = try_chunk(server, offset, &target, chunk);
                         tried.fetch_add(count, Ordering::Relaxed);
-                        skipped.fetch_add(left, Ordering::Relaxed);
+                        skipped.fetch_add(skipped_count, Ordering::Relaxed);
                         disagreements.lock().unwrap().extend(mismatches);
                     }
                 });
@@ -469,7 +474,7 @@ fn numbers_are_read_as_expected() {
                 );
                 let Some(value) = validation.value() else { continue };
                 let name = format!("{option}-{number}");
-                // Nothing listens there, and it is never asked.
+                // A dummy port: the test does not need a reachable primary.
                 lines.push(format!("sentinel monitor {name} 127.0.0.1 {} 1", 2 + lines.len()));
                 lines.push(write_directive("sentinel", &[option, &name, text]).unwrap());
                 expectations.push((name, field, value.to_string()));

@@ -10,7 +10,7 @@ use crate::servers::catalog::sentinel::directive;
 use crate::spec::SecretRef;
 
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
-use crate::change::users::OTHER_PASSWORD;
+use crate::change::users::EXTRA_PASSWORD;
 
 pub(super) fn add_unreported_changes(
     old: &Model,
@@ -63,7 +63,7 @@ fn compare_password_references(old: &[User], new: &[User], changes: &mut Vec<Cha
         let Some(before) = old.iter().find(|other| other.name.value == *name) else { continue };
         let is_for_user = |change: &Change| change.subject == Subject::User(name.clone());
         let is_hash_change = |change: &Change| {
-            let is_count = matches!(&change.live, ComparedValue::Text(text) if text.contains(OTHER_PASSWORD));
+            let is_count = matches!(&change.live, ComparedValue::Text(text) if text.contains(EXTRA_PASSWORD));
             is_for_user(change) && (change.wanted == ComparedValue::Secret || is_count)
         };
         let (hashes, others): (Vec<Change>, Vec<Change>) =

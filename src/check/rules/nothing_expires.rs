@@ -60,14 +60,14 @@ fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
 fn may_set_ttl(deployment: &Deployment) -> bool {
     let modules = deployment.target.build.modules != Modules::NONE;
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let incomplete = deployment.users.iter().any(|user| !user.rules_valid);
+    let has_invalid_acl_rules = deployment.users.iter().any(|user| !user.rules_valid);
     let is_allowed = || {
         deployment.users.iter().any(|user| {
             let permissions = deployment.permissions(user);
             permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.allows(command, None))
         })
     };
-    modules || unmanaged_users || incomplete || default_user(deployment).is_none() || is_allowed()
+    modules || unmanaged_users || has_invalid_acl_rules || default_user(deployment).is_none() || is_allowed()
 }
 
 #[cfg(test)]

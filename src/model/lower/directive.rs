@@ -15,7 +15,7 @@ pub(super) fn newest_facts(
     directive: &'static Directive,
     target: &Target,
 ) -> Option<&'static DirectiveFacts> {
-    directive.within(target.versions).last()
+    directive.revisions_in(target.versions).last()
 }
 
 /// Looks up a directive. If it cannot be used, reports why and returns the name to mark as invalid in `Err`.

@@ -103,7 +103,7 @@ fn arguments(
     written: &SpecValue<'_>,
     diagnostics: &mut Diagnostics,
 ) -> Option<Vec<Option<String>>> {
-    let facts = option.within(raw.context.target.versions).last()?;
+    let facts = option.revisions_in(raw.context.target.versions).last()?;
     let scalar = |value: &SpecValue<'_>| match value {
         SpecValue::Text(text) => Some((*text).to_owned()),
         SpecValue::Integer(number) => Some(number.to_string()),
@@ -178,7 +178,7 @@ pub(super) fn report_conflicts(
 fn report_negations(merged: &MergedConfig, context: ConfigContext<'_>, diagnostics: &mut Diagnostics) {
     for option in merged.settings.list() {
         let facts = memcached::option(&option.name)
-            .and_then(|definition| definition.within(context.target.versions).last());
+            .and_then(|definition| definition.revisions_in(context.target.versions).last());
         let Some(negated) = facts.and_then(|facts| facts.negates) else { continue };
         let (Some(other), Some(span)) = (merged.settings.get(negated), option.origin.span()) else {
             continue;

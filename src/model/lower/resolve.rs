@@ -62,7 +62,7 @@ pub(super) fn resolve(
 /// The target's name for a setting, if it is known.
 pub(super) fn canonical_name(name: &str, context: ConfigContext<'_>) -> Option<&'static str> {
     fn newest<D, F>(definition: &Versioned<D, F>, target: &Target) -> &'static str {
-        definition.within(target.versions).last().map_or(definition.name, |facts| facts.name)
+        definition.revisions_in(target.versions).last().map_or(definition.name, |facts| facts.name)
     }
     let target = context.target;
     match context.scope {
@@ -83,7 +83,8 @@ pub(super) fn check_available<D, F>(
     let target = context.target;
     let oldest_if_always_available =
         definition.at(last_known_version(target)).and(definition.at(target.versions.first));
-    let (Some(first), Some(last)) = (oldest_if_always_available, definition.within(target.versions).last())
+    let (Some(first), Some(last)) =
+        (oldest_if_always_available, definition.revisions_in(target.versions).last())
     else {
         return Err(Box::new(unavailable_in_version(definition, name, context)));
     };

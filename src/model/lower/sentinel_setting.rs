@@ -68,7 +68,7 @@ fn similar_names(name: &str, scope: SentinelScope, context: ConfigContext<'_>) -
     let candidates = sentinel::directives(context.target)
         .iter()
         .filter(|directive| directive.scope == scope && directive.owner != SettingOwner::Server)
-        .filter_map(|directive| directive.within(context.target.versions).last())
+        .filter_map(|directive| directive.revisions_in(context.target.versions).last())
         .map(|facts| facts.name);
     closest_names(name, candidates)
 }

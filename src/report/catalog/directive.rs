@@ -16,7 +16,7 @@ pub(crate) fn directive_page(
     scope: VersionScope,
     width: Option<usize>,
 ) -> String {
-    let facts: Vec<&'static DirectiveFacts> = directive.within(scope.versions).collect();
+    let facts: Vec<&'static DirectiveFacts> = directive.revisions_in(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", describe_availability(directive, scope));
     page.versioned_row("value", |facts| kinds::long_description(&facts.kind));

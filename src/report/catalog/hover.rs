@@ -54,8 +54,9 @@ fn owner_note(owner: SettingOwner, from: Option<&str>) -> String {
 /// A directive of sentinel.conf, in the engines that have it.
 pub(crate) fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionScope)]) -> String {
     let Some((first, _)) = in_engines.first() else { return String::new() };
-    let newest =
-        |directive: &'static SentinelDirective, scope: VersionScope| directive.within(scope.versions).last();
+    let newest = |directive: &'static SentinelDirective, scope: VersionScope| {
+        directive.revisions_in(scope.versions).last()
+    };
     let facts = in_engines.iter().find_map(|(directive, scope)| newest(directive, *scope));
     let availability = in_engines.iter().filter_map(|(directive, scope)| {
         Some(format!("In {} {}", scope.engine.title(), availability(directive, *scope)?))

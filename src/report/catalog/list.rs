@@ -30,7 +30,7 @@ pub(crate) fn settings_table(scope: VersionScope, width: Option<usize>) -> Strin
     }
     heading(&mut table, "sentinel.conf, after the word `sentinel`");
     for directive in sentinel::directives(scope.engine) {
-        if let Some(facts) = directive.within(scope.versions).last() {
+        if let Some(facts) = directive.revisions_in(scope.versions).last() {
             table.row([
                 facts.name,
                 &sentinel_value(facts),
@@ -62,7 +62,7 @@ fn newest_listed_facts(
     directive: &'static Directive,
     scope: VersionScope,
 ) -> Option<&'static DirectiveFacts> {
-    let facts = directive.within(scope.versions).last()?;
+    let facts = directive.revisions_in(scope.versions).last()?;
     (facts.kind != ValueKind::Ignored && facts.shown != ConfigGetVisibility::SpecialBuilds).then_some(facts)
 }
 
@@ -99,7 +99,8 @@ fn list_options(scope: VersionScope, table: &mut TextTable) {
         heading(table, title);
         for option in options().iter().filter(|option| (option.syntax == OptionSyntax::Extended) == extended)
         {
-            if let Some(facts) = option.within(scope.versions).last().filter(|facts| is_setting(facts)) {
+            if let Some(facts) = option.revisions_in(scope.versions).last().filter(|facts| is_setting(facts))
+            {
                 table.row([
                     option.name,
                     &super::memcached::short_label(&facts.value),

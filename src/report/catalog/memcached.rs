@@ -49,7 +49,7 @@ pub(crate) fn option_page(
         },
     );
     let mut text = page.render(option.name, width);
-    if let Some(facts) = option.within(scope.versions).last() {
+    if let Some(facts) = option.revisions_in(scope.versions).last() {
         let _ = write!(text, "\n  as an argument   {}\n", example_argument(option, facts));
     }
     text

@@ -1,4 +1,4 @@
-//! Formats catalog entries as pages, tables and hover text. Searching is in [`crate::servers::catalog::lookup`].
+//! Formats catalog entries as pages, tables and hover text. Searching is in `crate::servers::catalog::lookup`.
 
 mod acl;
 mod directive;

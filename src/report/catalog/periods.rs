@@ -31,7 +31,7 @@ fn periods<D, F, T: PartialEq>(
     scope: VersionScope,
     value: impl Fn(&'static Revision<F>) -> T,
 ) -> Vec<Period<T>> {
-    let facts = entry.within(scope.versions);
+    let facts = entry.revisions_in(scope.versions);
     merge_adjacent(facts.map(|facts| Period { since: facts.since, until: facts.until, value: value(facts) }))
 }
 

@@ -15,7 +15,7 @@ pub(crate) fn sentinel_page(
     scope: VersionScope,
     width: Option<usize>,
 ) -> String {
-    let facts: Vec<&'static SentinelFacts> = directive.within(scope.versions).collect();
+    let facts: Vec<&'static SentinelFacts> = directive.revisions_in(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", availability_text(directive, scope));
     page.row(

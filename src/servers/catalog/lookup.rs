@@ -54,10 +54,10 @@ impl CatalogItem {
     /// Whether some version of the range has it.
     pub(crate) fn exists_in(&self, versions: VersionRange) -> bool {
         match self {
-            CatalogItem::Directive(directive) => directive.within(versions).next().is_some(),
-            CatalogItem::Sentinel(directive) => directive.within(versions).next().is_some(),
-            CatalogItem::Option(option) => option.within(versions).next().is_some(),
-            CatalogItem::Command(command) => command.within(versions).next().is_some(),
+            CatalogItem::Directive(directive) => directive.revisions_in(versions).next().is_some(),
+            CatalogItem::Sentinel(directive) => directive.revisions_in(versions).next().is_some(),
+            CatalogItem::Option(option) => option.revisions_in(versions).next().is_some(),
+            CatalogItem::Command(command) => command.revisions_in(versions).next().is_some(),
             CatalogItem::Rule(rule) => rule.since <= versions.last,
             CatalogItem::Category(_) => true,
         }

@@ -245,7 +245,7 @@ pub struct OptionLimits {
     pub hot_and_warm_percent: u8,
     /// The default of `hashpower`.
     pub default_hashpower: u8,
-    /// Pairs of maximum thread count and item lock table size, ascending; see [`OptionLimits::item_lock_power`].
+    /// Pairs of maximum thread count and item lock table size, ascending; see `OptionLimits::item_lock_power`.
     #[serde(deserialize_with = "list")]
     pub item_lock_powers: &'static [(u32, u8)],
 }
@@ -305,7 +305,7 @@ pub(crate) fn option_by_stat_name(row: &str) -> Option<&'static MemcachedOption>
 /// Options of these versions with names similar to `name`, best match first.
 pub(crate) fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
     let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
-    let known = options().iter().filter(|option| option.within(versions).any(is_setting));
+    let known = options().iter().filter(|option| option.revisions_in(versions).any(is_setting));
     super::closest_names(name, known.map(|option| option.name))
 }
 

@@ -17,7 +17,7 @@ const MIN_PARTIAL_MATCH_LEN: usize = 6;
 /// Names are compared without case and separators, so that `maxmemory_policy` and `max-memory` are exact.
 pub(crate) fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) -> Vec<&'static str> {
     let known = directives(catalog).iter().flat_map(|directive| {
-        directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(DirectiveFacts::names)
+        directive.revisions_in(versions).filter(|facts| is_suggestible(facts)).flat_map(DirectiveFacts::names)
     });
     closest_names(name, known)
 }

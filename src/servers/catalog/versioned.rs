@@ -54,7 +54,10 @@ impl<D, F> Versioned<D, F> {
     }
 
     /// All facts that apply to a version in the range, oldest first.
-    pub fn within(&self, versions: VersionRange) -> impl Iterator<Item = &'static Revision<F>> + use<D, F> {
+    pub fn revisions_in(
+        &self,
+        versions: VersionRange,
+    ) -> impl Iterator<Item = &'static Revision<F>> + use<D, F> {
         self.revisions.iter().filter(move |facts| {
             facts.since <= versions.last && facts.until.is_none_or(|until| versions.first < until)
         })

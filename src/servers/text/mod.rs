@@ -3,7 +3,7 @@
 //!
 //! Readers turn bytes into a syntax tree with spans, writers turn values into quoted text; both match the program
 //! that reads the format. Readers are lossless and collect every error. Writers can fail: a value that a format
-//! cannot represent is [`Unrepresentable`], and never mangled. This module is below the catalog: it does not know
+//! cannot represent is `Unrepresentable`, and never mangled. This module is below the catalog: it does not know
 //! what a directive, rule or option means, or which version has it.
 
 pub mod acl;

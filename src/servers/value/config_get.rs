@@ -1,4 +1,4 @@
-//! Parses `CONFIG GET` output: the inverse of [`Value::printed`].
+//! Parses `CONFIG GET` output: the inverse of [`Value::to_config_get`].
 
 use crate::servers::catalog::{Build, Directive, Engine, Modules, SpecialSyntax, ValueKind, Version};
 

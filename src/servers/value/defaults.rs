@@ -36,7 +36,7 @@ impl Defaults {
 
     fn read(&self, directive: &Directive) -> Option<Value> {
         let default = directive.at(self.versions.last)?.default?;
-        let mut defaults = directive.within(self.versions).map(|facts| facts.default);
+        let mut defaults = directive.revisions_in(self.versions).map(|facts| facts.default);
         let same = defaults.all(|other| other == Some(default));
         same.then(|| {
             parse_config_get(directive, self.catalog.engine(), self.versions.last, default.as_bytes())

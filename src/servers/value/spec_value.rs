@@ -47,7 +47,7 @@ enum ArgLayout {
     SingleArgLines,
 }
 
-/// The arguments of every line for a value, as input for [`fold_lines`](super::fold_lines).
+/// The arguments of every line for a value, as input for [`combine_lines`](super::combine_lines).
 ///
 /// `true` is `yes`; a list is several arguments (`bind`) or several lines (`save`, `user`); an empty list is
 /// one empty argument, which is how servers write "none" (`save ""`).

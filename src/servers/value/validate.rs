@@ -166,7 +166,7 @@ fn split_versions<D, F>(
     versions: VersionRange,
     parser_changes: &[Version],
 ) -> Vec<(VersionRange, Option<&'static Revision<F>>)> {
-    let changes = entry.within(versions).flat_map(|facts| [Some(facts.since), facts.until]);
+    let changes = entry.revisions_in(versions).flat_map(|facts| [Some(facts.since), facts.until]);
     let boundaries = changes.flatten().chain(parser_changes.iter().copied());
     let mut starts: Vec<Version> =
         boundaries.filter(|version| versions.first < *version && *version <= versions.last).collect();

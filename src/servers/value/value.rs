@@ -14,7 +14,7 @@ use super::units::format_size;
 /// A directive's value in canonical form: strings that mean the same to a server give the same value. What a value
 /// means depends on its directive.
 ///
-/// A string may be a secret: check [`Directive::secret`] before printing a value.
+/// A string may be a secret: check `Directive::secret` before printing a value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     /// `yes` or `no`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use cachewright::import::{ConfigKind, ServerFiles};
-use cachewright::pipeline::existing::check_existing;
+use cachewright::pipeline::existing::check_config_files;
 use cachewright::report::{self, PrintOptions};
 use cachewright::spec::Date;
 
@@ -23,7 +23,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
             continue;
         };
         let compiled =
-            check_existing(&ServerFiles::read(kind, path, text, &SpecFiles::default()), None, today);
+            check_config_files(&ServerFiles::read(kind, path, text, &SpecFiles::default()), None, today);
 
         for finding in compiled.diagnostics.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));

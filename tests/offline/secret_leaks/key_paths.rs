@@ -85,7 +85,7 @@ fn secret_directives_in_table(
     let sentinel_directives = |wanted: sentinel::SentinelScope| {
         let all = sentinel::directives(engine).iter().filter(move |directive| directive.secret);
         all.filter(move |directive| directive.scope == wanted)
-            .flat_map(move |directive| directive.within(versions).map(|facts| facts.name.to_owned()))
+            .flat_map(move |directive| directive.revisions_in(versions).map(|facts| facts.name.to_owned()))
     };
     let server_directives = || secret_directives(engine, versions).into_iter();
     match (scope, path.first().map(String::as_str)) {
@@ -102,7 +102,7 @@ fn secret_directives_in_table(
 /// The secret directives of a server, with their names in these versions.
 pub(crate) fn secret_directives(engine: Engine, versions: VersionRange) -> BTreeSet<String> {
     let secret = catalog::directives(engine).iter().filter(|directive| directive.secret);
-    secret.flat_map(|directive| directive.within(versions).map(|facts| facts.name.to_owned())).collect()
+    secret.flat_map(|directive| directive.revisions_in(versions).map(|facts| facts.name.to_owned())).collect()
 }
 
 #[test]

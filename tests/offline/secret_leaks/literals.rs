@@ -145,7 +145,7 @@ fn assert_form_is_redacted(
     let mut text = canary_spec.text.clone();
     text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
     let table_text = canary_spec.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
-    cases.assert_no_leak(&compile(&text), &format!("{form} behind\n[{table_text}"));
+    cases.assert_no_leak(&compile(&text), &format!("{form} after\n[{table_text}"));
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn redacted_under_misspelled_keys() {
             let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
             text.replace_range(reference.key.clone(), &other);
-            // In upper case, it is still the same directive.
+            // Directives are case-insensitive, so an upper-case key is not a misspelling.
             cases.assert_no_leak(&compile(&text), &format!("{other} = {form}"));
         }
     }
@@ -276,7 +276,7 @@ fn redacted_in_layers() {
     for canary_spec in CanarySpec::for_newest_versions().take(1) {
         let value: toml::Value = toml::from_str(&canary_spec.text).unwrap();
         let json = serde_json::to_string_pretty(&value).unwrap();
-        let top = |layer: &str| {
+        let overriding_spec = |layer: &str| {
             canary_spec.text.replacen("format = 1\n", &format!("format = 1\nextends = [\"{layer}\"]\n"), 1)
         };
         let main = Path::new("spec.toml");
@@ -285,13 +285,13 @@ fn redacted_in_layers() {
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
             let spec_files = SpecFiles::default().with_file(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
-            let compiled = spec_files.clone().with_file(main, top("base.toml")).compile(main);
+            let compiled = spec_files.clone().with_file(main, overriding_spec("base.toml")).compile(main);
             let found = compiled.diagnostics.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
             assert!(found, "{}", &canary_spec.text[reference.key.clone()]);
-            cases.assert_no_leak(&compiled, "a layer of TOML below");
-            let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
+            cases.assert_no_leak(&compiled, "overridden TOML base layer");
+            let extends_only_spec = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
             cases.assert_no_leak(
-                &spec_files.with_file(main, only.to_owned()).compile(main),
+                &spec_files.with_file(main, extends_only_spec.to_owned()).compile(main),
                 "a layer of TOML",
             );
 
@@ -315,7 +315,7 @@ fn redacted_in_layers() {
                 json.replace_range(open..close, &form.replace('@', &CANARY.value()));
                 let spec_files = SpecFiles::default()
                     .with_file(Path::new("base.json"), json)
-                    .with_file(main, only.replace(".toml", ".json"));
+                    .with_file(main, extends_only_spec.replace(".toml", ".json"));
                 cases.assert_no_leak(&spec_files.compile(main), &format!("{form} in a layer of JSON"));
             }
         }
@@ -458,7 +458,10 @@ fn secrets_that_cannot_be_detected() {
     let secrets = compiled.secret_spans();
     let options = PrintOptions { color: false, redact: &secrets };
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
-    assert!(CANARY.is_in(text.as_bytes()), "docs/secrets.md can say better now:\n{text}");
+    assert!(
+        CANARY.is_in(text.as_bytes()),
+        "now redacted: remove this limitation from docs/secrets.md:\n{text}"
+    );
 }
 
 /// Compiles the spec with an additional custom template that consists of `line`, and tries to render that template.

@@ -1,6 +1,6 @@
 //! Secrets from systemd: `LoadCredential=` creates files with mode 0400 in a directory that only the unit's user can
 //! access, and sets `CREDENTIALS_DIRECTORY` to it (exec-credential.c of systemd 252). If the file system supports
-//! access control lists, root keeps the files and the user is in such a list, which looks like a readable group.
+//! access control lists, root keeps the files and a POSIX ACL grants the user access, which `stat` shows as group-read.
 //! Otherwise, the user owns them.
 
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -89,7 +89,7 @@ impl Unit {
                 let status = Command::new(tool("setfacl")).args(["-m", &entry]).arg(path).status();
                 assert!(status.unwrap().success());
                 let seen = std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
-                assert_eq!(seen, mode | (mode & 0o700) >> 3, "it looks like a group's");
+                assert_eq!(seen, mode | (mode & 0o700) >> 3, "the ACL mask should appear in the group bits");
             }
         }
     }
@@ -140,8 +140,8 @@ fn assert_credentials_are_used(access: Access) {
         unit.load_credential("secrets.env", "TWO=second\n");
         unit.prepare().unwrap_or_else(|reason| panic!("{shell:?}: {reason}"));
 
-        let working = unit.script.data_dir.join("redis.conf");
-        let launch = server.launch().file(working).port(port).login(None, "second");
+        let working_file_text = unit.script.data_dir.join("redis.conf");
+        let launch = server.launch().file(working_file_text).port(port).login(None, "second");
         let instance = launch.start();
         for (password, works) in [("first", true), ("second", true), ("third", false)] {
             let reply = instance.try_command(&["AUTH", "default", password]);

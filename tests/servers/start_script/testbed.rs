@@ -1,4 +1,4 @@
-//! The states of a spec, rendered and installed on this host.
+//! Variants of a test spec, rendered and installed on this host.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -112,10 +112,10 @@ impl Testbed {
         let memory = if state.maxmemory_changed { "120mb" } else { "100mb" };
         // Long enough to keep connections of a test on a busy machine open.
         let timeout = 600 + state.revision;
-        let dropped = if !state.directives_removed {
+        let removable_directives = if !state.directives_removed {
             "slowlog-max-len = 64\nsave = [\"900 7\"]\n"
         } else if (version.0, version.1) == (6, 0) {
-            // It has no default save points, and start.sh does not let a primary lose its keys.
+            // 6.0 has no default save points, and start.sh refuses to restart a primary without persistence.
             "save = [\"3600 1\"]\n"
         } else {
             ""
@@ -125,7 +125,7 @@ impl Testbed {
              [{engine}.fleet]\nversion = \"{version}\"\ntopology = \"replicated\"\ninitial-primary = \"here\"\n\
              replicas = [\"here\"]\nport = {}\nsurvives = \"nothing\"\ndata-dir = \"{}\"\n\
              replication = {{ {login}password = {{ env = \"REPLICA_PASSWORD\" }} }}\n\
-             [{engine}.fleet.config]\nmaxmemory = \"{memory}\"\ntimeout = {timeout}\nrepl-diskless-sync-delay = 0\n{dropped}{users}",
+             [{engine}.fleet.config]\nmaxmemory = \"{memory}\"\ntimeout = {timeout}\nrepl-diskless-sync-delay = 0\n{removable_directives}{users}",
             self.ports[0].number(),
             self.root.path().join("data").display(),
         )

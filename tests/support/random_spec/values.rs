@@ -75,7 +75,7 @@ const STRING_VALUES: &[(&str, &[&str])] = &[
 pub(crate) fn line(directive: &'static Directive, target: &Target, random: &mut Random) -> Option<String> {
     let facts = directive.at(target.versions.first)?;
     let same_in_all_patches =
-        directive.within(target.versions).count() == 1 && facts.covers(target.versions.last);
+        directive.revisions_in(target.versions).count() == 1 && facts.covers(target.versions.last);
     let is_in_build = |facts: &DirectiveFacts| {
         facts.needs.is_none_or(|f| target.build.has(f))
             || facts.without_feature == MissingFeatureBehavior::OffOnly

@@ -22,7 +22,7 @@ pub(crate) fn quote_conf(arg: &[u8]) -> Result<Cow<'_, str>, Unrepresentable> {
 /// One argument, always in double quotes.
 ///
 /// # Errors
-/// A NUL byte, as for [`quote_conf`].
+/// A NUL byte, as for `quote_conf`.
 pub(crate) fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
     if let Some(nul) = arg.iter().position(|&byte| byte == 0) {
         let reason = "contains a NUL byte, where servers cut most settings";
@@ -58,7 +58,7 @@ pub(crate) fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
 /// A whole line without its line break: the directive's name and its arguments.
 ///
 /// # Errors
-/// An empty name, or what [`quote_conf`] rejects.
+/// An empty name, or what `quote_conf` rejects.
 pub fn write_directive<A: AsRef<[u8]>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
     let mut line = String::new();
     push_directive(&mut line, name, args)?;
