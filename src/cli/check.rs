@@ -84,7 +84,6 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             Ok(input) => input,
             Err(error) => return output.usage_error(&error),
         };
-        output.print_warnings(&input.unread_files);
         results.extend(input.check(args.release, today()));
     }
     for command in &args.argv {

@@ -8,11 +8,11 @@ use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
 use crate::files::{check_can_create, write_atomic, write_secrets};
-use crate::import::ServerFiles;
+use crate::import::Stack;
 use crate::live::{Address, Credentials, TlsClient};
 use crate::pipeline::clock::today;
 use crate::pipeline::import::import;
-use crate::pipeline::input::read_servers;
+use crate::pipeline::input::read_stack;
 use crate::pipeline::live_import::LiveImport;
 use crate::report::table::TextTable;
 use crate::servers::catalog::Release;
@@ -76,29 +76,19 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     for path in args.out.iter().chain(&args.secrets) {
         check_can_create(path)?;
     }
-    let (mut servers, unread_files) = read_servers(&args.files, args.file_access.policy())?;
-    output.print_warnings(&unread_files);
-    let exit = if args.live.is_empty() { Exit::Clean } else { read_live(args, &mut servers, output)? };
-    if servers.is_empty() {
+    let mut stack = read_stack(&args.files, args.file_access.policy())?;
+    let exit = if args.live.is_empty() { Exit::Clean } else { read_live(args, &mut stack, output)? };
+    if stack.servers.is_empty() {
         return Err("no server could be read".to_owned());
     }
     let name = args.out.as_deref().and_then(|path| path.file_stem()).map(|name| name.to_string_lossy());
-    let imported = import(name.as_deref().unwrap_or("imported"), &servers, args.release, today())?;
+    let imported = import(name.as_deref().unwrap_or("imported"), &stack, args.release, today())?;
     if args.report {
         let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
             table.row([line.location.as_str(), line.name.as_str(), &line.outcome.to_string()]);
         }
         output.eprint(table.render(output.terminal_width()));
-    }
-    for server in &servers {
-        for (span, reason) in &server.unreadable_includes {
-            let location = server.sources.locate(*span);
-            let (file, line) = (location.file, location.start.line);
-            output.eprint(format!(
-                "{file}:{line} includes a file that could not be read, and so does the spec: {reason}\n"
-            ));
-        }
     }
     output.print_warnings(&imported.notes);
     let mut missing_variables = imported.secrets.names();
@@ -120,7 +110,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     Ok(exit)
 }
 
-fn read_live(args: &ImportArgs, servers: &mut Vec<ServerFiles>, output: &mut Output) -> Result<Exit, String> {
+fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> Result<Exit, String> {
     let live = LiveImport {
         addresses: &args.live,
         follow_peers: args.follow,
@@ -128,7 +118,7 @@ fn read_live(args: &ImportArgs, servers: &mut Vec<ServerFiles>, output: &mut Out
         tls: if args.with_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
         without_napi_ids: args.without_napi_ids,
     };
-    let summary = live.read_into(servers);
+    let summary = live.read_into(stack);
     for (address, reason) in &summary.failures {
         output.eprint(format!("could not read {address}: {reason}\n"));
     }

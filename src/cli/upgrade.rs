@@ -48,7 +48,6 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
 
 fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError> {
     let mut input = read_input(args).map_err(CompareError::Usage)?;
-    output.print_warnings(&input.unread_files);
     let request = UpgradeRequest { from: args.release, to: args.to, deployments: &args.deployments };
     let mut preview = request.preview(&mut input, today())?;
     let diagnostics = std::mem::take(&mut preview.diagnostics);
@@ -72,14 +71,14 @@ fn read_input(args: &UpgradeArgs) -> Result<Input, String> {
         return Err("`--write` cannot change standard input: pass the path of the spec".to_owned());
     }
     let input = Input::detect(&args.spec, args.file_access.policy())?;
-    let is_spec = input.servers.is_empty();
+    let is_spec = input.stack.servers.is_empty();
     if is_spec && args.release.is_some() {
         return Err("`--version` is for configuration files: a spec has its versions".to_owned());
     }
     if !is_spec && args.write {
         return Err("`--write` only edits specs".to_owned());
     }
-    if args.release.is_none() && input.servers.iter().any(|server| server.release.is_none()) {
+    if args.release.is_none() && input.stack.servers.iter().any(|server| server.release.is_none()) {
         return Err("which version runs now? Add it, for example `--version 7.2`".to_owned());
     }
     Ok(input)

@@ -98,6 +98,8 @@ pub enum Syntax {
     Spec,
     /// `hz 10`
     RedisConf,
+    /// `--hz 10`
+    ServerFlags,
     /// `-t 4`
     MemcachedFlags,
 }

@@ -4,6 +4,7 @@
 pub mod builtin;
 mod fix;
 mod help;
+mod mapped;
 mod owner;
 mod redact;
 mod rule;
@@ -13,6 +14,7 @@ mod wording;
 pub(crate) use fix::{Applicability, Edit, Fix};
 pub use help::{Help, Suggestion};
 pub(crate) use help::{Literal, Syntax};
+pub use mapped::{MappedText, Provenance};
 pub(crate) use owner::Owner;
 pub(crate) use redact::{MASK, Redaction, clamp_span};
 pub(crate) use rule::declare_rule;
@@ -225,6 +227,16 @@ impl Diagnostic {
     pub(crate) fn caused_by(mut self, rule: &'static Rule, span: Span) -> Self {
         self.cause = Some((rule, span));
         self
+    }
+
+    /// Moves its spans from mapped sources to the files that they were written in.
+    pub(crate) fn resolve_spans(&mut self, sources: &Sources) {
+        if let Location::Span(span) = &mut self.location {
+            *span = sources.resolve(*span);
+        }
+        for related in &mut self.related {
+            related.span = sources.resolve(related.span);
+        }
     }
 
     /// `None` if it does not point into a source file.

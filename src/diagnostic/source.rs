@@ -1,12 +1,13 @@
 //! Source files, and spans in them.
 
 use std::fmt;
+use std::sync::Arc;
 
-use super::Syntax;
+use super::{MappedText, Provenance, Syntax};
 
 /// The index of a file in [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct SourceId(u16);
+pub struct SourceId(u32);
 
 /// A range of bytes in one file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -91,6 +92,8 @@ pub struct Source {
     pub text: String,
     /// The syntax for suggestions about this file.
     pub syntax: Syntax,
+    /// Set if this is not a file, but text that was assembled from files.
+    map: Option<MappedText>,
     line_starts: Vec<u32>,
 }
 
@@ -106,7 +109,7 @@ impl Source {
         let line_starts = std::iter::once(0)
             .chain(text.bytes().enumerate().filter(|(_, b)| *b == b'\n').map(|(i, _)| offset(i + 1)))
             .collect();
-        Source { name, text, syntax: Syntax::Spec, line_starts }
+        Source { name, text, syntax: Syntax::Spec, map: None, line_starts }
     }
 
     /// Line and column of a byte.
@@ -133,17 +136,40 @@ impl Source {
     }
 }
 
-/// The files of one compilation: at most 65,535, of up to 4 GiB each.
+/// The files of one compilation: up to 4 GiB each. A clone shares their text.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
-    sources: Vec<Source>,
+    sources: Vec<Arc<Source>>,
+    /// What readers know must not be printed, such as the values of a Secret.
+    pub(crate) secret_spans: Vec<Span>,
 }
 
 impl Sources {
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
-        let id = SourceId(u16::try_from(self.sources.len()).unwrap_or(u16::MAX));
-        self.sources.push(Source::new(name.into(), text.into()));
+        let id = SourceId(offset(self.sources.len()));
+        self.sources.push(Arc::new(Source::new(name.into(), text.into())));
         id
+    }
+
+    /// Adds text that was assembled from files, so that it can be parsed like one. Spans in it must be
+    /// [resolved](Self::resolve) before they are printed.
+    pub(crate) fn add_mapped(&mut self, text: &MappedText, syntax: Syntax) -> SourceId {
+        let source = Source::new(self.get(text.span().source).name.clone(), text.to_string());
+        self.sources.push(Arc::new(Source { syntax, map: Some(text.clone()), ..source }));
+        SourceId(offset(self.sources.len() - 1))
+    }
+
+    /// The text at a span, with its origins.
+    pub(crate) fn mapped(&self, span: Span) -> MappedText {
+        match &self.get(span.source).map {
+            Some(map) => map.slice(span.range()),
+            None => MappedText::new(self.slice(span), span, Provenance::Verbatim),
+        }
+    }
+
+    /// Where the text at a span was written. A span in a real file stays as it is.
+    pub(crate) fn resolve(&self, span: Span) -> Span {
+        self.get(span.source).map.as_ref().map_or(span, |map| map.slice(span.range()).span())
     }
 
     /// Panics if `id` is from another `Sources`.
@@ -152,14 +178,14 @@ impl Sources {
     }
 
     pub(crate) fn rename(&mut self, id: SourceId, name: String) {
-        self.sources[id.0 as usize].name = name;
+        Arc::make_mut(&mut self.sources[id.0 as usize]).name = name;
     }
 
     /// Sets the syntax of all files.
     #[must_use]
     pub(crate) fn with_syntax(mut self, syntax: Syntax) -> Self {
         for source in &mut self.sources {
-            source.syntax = syntax;
+            Arc::make_mut(source).syntax = syntax;
         }
         self
     }
@@ -167,7 +193,7 @@ impl Sources {
     /// The syntax of the file that contains `span`, or else of the first file.
     pub(crate) fn syntax(&self, span: Option<Span>) -> Syntax {
         self.sources
-            .get(usize::from(span.unwrap_or_default().source.0))
+            .get(span.unwrap_or_default().source.0 as usize)
             .map_or(Syntax::Spec, |source| source.syntax)
     }
 
@@ -188,17 +214,18 @@ impl Sources {
 
     /// Where a span begins.
     pub fn locate(&self, span: Span) -> FilePosition<'_> {
+        let span = self.resolve(span);
         let source = self.get(span.source);
         FilePosition { file: &source.name, start: source.line_column(span.start) }
     }
 
     /// Every file in the order it was added.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Source> {
-        self.sources.iter()
+        self.sources.iter().map(Arc::as_ref)
     }
 
     pub(crate) fn with_ids(&self) -> impl Iterator<Item = (SourceId, &Source)> {
-        (0..).map(SourceId).zip(&self.sources)
+        (0..).map(SourceId).zip(self.iter())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The reader for inputs and for every file that they refer to, on disk or in a git revision.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileTypeExt;
@@ -14,7 +14,7 @@ use super::revision::{GitTree, split_revision};
 use super::{
     FileError, MAX_FILE_BYTES, O_NONBLOCK, paths, read_limited, read_regular, reject_checkout_symlinks,
 };
-use crate::import::is_manifest;
+use crate::import::{FileKind, InputFormat, ReadError, RepositoryFiles};
 use crate::spec::FileReader;
 
 /// What diagnostics call standard input.
@@ -137,12 +137,7 @@ impl ConfinedReader {
 
     /// A reader for the files that server configuration, a manifest or a unit refers to.
     pub(crate) fn server_config_reader(&self) -> ServerConfigReader<'_> {
-        ServerConfigReader {
-            reader: self,
-            bytes_read: Cell::new(0),
-            failures: RefCell::default(),
-            has_skipped_files: Cell::new(false),
-        }
+        ServerConfigReader { reader: self, bytes_read: Cell::new(0) }
     }
 
     /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
@@ -267,49 +262,41 @@ impl FileReader for ConfinedReader {
 pub(crate) struct ServerConfigReader<'a> {
     reader: &'a ConfinedReader,
     bytes_read: Cell<u64>,
-    failures: RefCell<Vec<String>>,
-    has_skipped_files: Cell<bool>,
 }
 
-impl ServerConfigReader<'_> {
-    /// Whether a file exists, but was not read because it may hold secrets. Its server is then only partly known.
-    pub(crate) fn has_skipped_files(&self) -> bool {
-        self.has_skipped_files.get()
-    }
-
-    /// A message for each file that could not be read so far.
-    pub(crate) fn take_failures(&self) -> Vec<String> {
-        self.failures.take()
-    }
-}
-
-impl FileReader for ServerConfigReader<'_> {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        let result = if self.bytes_read.get() > MAX_INCLUDED_BYTES {
-            Err(format!("the included files are larger than {} MiB in total", MAX_INCLUDED_BYTES >> 20))
-        } else {
-            self.reader.read_text(path, |_, text| expect_server_config(text)).map_err(|error| match error {
-                FileError::UnexpectedContent(_) => {
-                    self.has_skipped_files.set(true);
-                    format!("{error}; if this one is safe to print, pass `--allow-path FILE`")
-                }
-                _ => error.to_string(),
-            })
-        };
-        match &result {
-            Ok(text) => self.bytes_read.update(|total| total + text.len() as u64),
-            Err(error) => self.failures.borrow_mut().push(format!("cannot read {}: {error}", path.display())),
+impl RepositoryFiles for ServerConfigReader<'_> {
+    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError> {
+        if self.bytes_read.get() > MAX_INCLUDED_BYTES {
+            let limit = MAX_INCLUDED_BYTES >> 20;
+            return Err(ReadError::Unavailable(format!(
+                "the included files are larger than {limit} MiB in total"
+            )));
         }
-        result
+        let check_content = |_: &Path, text: &str| match kind {
+            FileKind::ServerConfig => expect_server_config(text),
+            FileKind::Script | FileKind::Manifest | FileKind::Confidential => Ok(()),
+        };
+        let text = self.reader.read_text(path, check_content).map_err(|error| match error {
+            _ if error.is_not_found() => ReadError::NotFound,
+            FileError::UnexpectedContent(_) => ReadError::WrongKind(format!(
+                "{error}; if this one is safe to print, pass `--allow-path FILE`"
+            )),
+            _ => {
+                let help = self.reader.access_help(path).map(|help| format!("; {help}")).unwrap_or_default();
+                ReadError::Unavailable(format!("{error}{help}"))
+            }
+        })?;
+        self.bytes_read.update(|total| total + text.len() as u64);
+        Ok(text)
     }
 
-    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
-        self.reader.list(dir)
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
+        self.reader.list_files(dir).ok()
     }
+}
 
-    fn access_help(&self, path: &Path) -> Option<String> {
-        self.reader.access_help(path)
-    }
+fn is_manifest(path: &Path, text: &str) -> bool {
+    InputFormat::detect(path, text).is_some_and(|format| format != InputFormat::Conf)
 }
 
 /// Ignores case, as the file systems of macOS do.

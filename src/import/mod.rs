@@ -1,42 +1,26 @@
-//! Converts existing configuration (redis.conf, sentinel.conf, ACL files, memcached arguments, manifests) into spec
-//! tables whose spans point into the original files. Validating those tables is left to `check`.
+//! Reads the servers that a team already has, and converts them into spec tables whose spans point into the team's
+//! files. Deciding what is wrong with them is left to `check`.
+//!
+//! ```text
+//! readers/ ──► process/ ──► ExistingServer ──► to_spec/
+//! ```
+#![allow(dead_code)]
 
-mod bitnami;
-mod commands;
-mod files;
-mod fleet;
-mod groups;
-mod instance;
+mod format;
 mod kind;
-mod live;
-mod manifests;
-mod memcached;
-mod secrets;
-mod sentinel;
+mod loader;
+mod process;
+mod readers;
 mod server;
-mod single;
-mod tables;
+mod to_spec;
+mod unknown;
+mod yaml;
 
-pub use files::ServerFiles;
-pub(crate) use fleet::{SpecDraft, build_skeleton};
-pub(crate) use instance::{ImportedInstance, LAYOUT_DIRECTIVES};
+pub use format::InputFormat;
 pub use kind::ConfigKind;
-pub(crate) use live::server_files_from_state;
-pub(crate) use manifests::is_manifest;
-pub use manifests::servers_in_manifest;
-pub(crate) use secrets::ImportedSecrets;
-pub(crate) use single::single_server_spec;
-pub(crate) use tables::{as_text, set_path, set_path_with_span};
-
-use crate::diagnostic::{SourceId, Span};
-use crate::servers::text::ByteRange;
-use crate::servers::text::conf::{Arg, ConfDirective};
-
-fn source_span(source: SourceId, span: ByteRange) -> Span {
-    Span { source, start: span.start, end: span.end }
-}
-
-/// The span of `args`, or of the directive name if `args` is empty.
-fn args_span(source: SourceId, args: &[Arg], line: &ConfDirective) -> Span {
-    source_span(source, args.iter().map(|arg| arg.span).reduce(ByteRange::to).unwrap_or(line.name.span))
-}
+pub use loader::Stack;
+pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles};
+pub(crate) use readers::live::server_files_from_state;
+pub use server::ExistingServer;
+pub(crate) use to_spec::*;
+pub use unknown::{Unknown, UnknownScope};

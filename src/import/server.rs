@@ -1,235 +1,259 @@
-//! Converts redis.conf and valkey.conf directives into `config` and `users` tables.
+//! What every reader returns: a server with its configuration, its runtime, and what could not be read.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
-use super::secrets::ImportedSecrets;
-use super::{ConfigKind, ServerFiles, args_span, source_span};
-use crate::diagnostic::{SourceId, Span};
-use crate::servers::catalog::{self, Directive, DirectiveFacts, RepeatBehavior, Target, Version};
-use crate::servers::text;
-use crate::servers::text::acl::{AclRule, AclUser, read_conf_user, write_rule};
-use crate::servers::text::conf::ConfDirective;
-use crate::servers::value::{args_to_spec_string, format_size, takes_list};
-use crate::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use crate::spec::secrets::may_hold_secret;
+use super::loader::InputFile;
+use super::process::{FileSystem, Process, shell};
+use super::readers::live::LiveServerInfo;
+use super::{ConfigKind, FileKind, Loader, Unknown, UnknownScope};
+use crate::diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
+use crate::model::runtime::Runtime;
+use crate::servers::catalog::{Engine, Release};
+use crate::servers::text::acl::AclFile;
+use crate::servers::text::conf::{ConfDirective, ConfDoc, quote_conf};
 
-/// The `config` and `users` tables of a deployment.
-#[derive(Debug, Default)]
-pub(super) struct ServerTables {
-    /// The settings, by their names as written, in lower case.
-    pub config: RawTable,
-    pub users: RawTable,
+/// One server process. Its spans refer to the sources of its [`Stack`](super::Stack).
+#[derive(Debug, Clone)]
+pub struct ExistingServer {
+    pub kind: ConfigKind,
+    /// Its service, workload, unit or file, with the place that declares it.
+    pub declaration: Spanned<PathBuf>,
+    /// Every DNS name and IP address that its platform gives it, the most specific first.
+    pub addresses: Vec<String>,
+    /// Known from its image or binary, even if the version is not.
+    pub engine: Option<Engine>,
+    /// With the span of the image tag.
+    pub release: Option<Spanned<Release>>,
+    /// Whether its image loads modules.
+    pub has_modules: bool,
+    /// `None` for a configuration file alone.
+    pub runtime: Option<Runtime>,
+    /// Its files and command-line options. Each source is a [mapped one](crate::diagnostic::Sources::add_mapped).
+    pub docs: Vec<(SourceId, ConfDoc)>,
+    /// (Index in `docs`, line) of every directive, in the order in which the server reads them.
+    pub(super) order: Vec<(usize, usize)>,
+    /// The file that `aclfile` names, or the main file if it is an ACL file.
+    pub acl_file: Option<(SourceId, AclFile)>,
+    /// Set if the configuration was read from a running server.
+    pub live: Option<LiveServerInfo>,
+    /// Empty if the server is fully known.
+    pub unknowns: Vec<Unknown>,
 }
 
-/// A line and the file that it is in.
-pub(super) type SourceLine<'f> = (SourceId, &'f ConfDirective);
+/// Maximum number of included files, which also ends cycles.
+const MAX_FILES: usize = 100;
+/// Keeps derived names below the length limit for names in a spec.
+const MAX_NAME_LENGTH: usize = 100;
 
-pub(super) fn read_server(
-    files: &ServerFiles,
-    target: &Target,
-    secrets: &mut ImportedSecrets,
-) -> ServerTables {
-    let lines: Vec<SourceLine<'_>> = files.lines().filter(|_| files.kind != ConfigKind::Acl).collect();
-    let mut server = ServerTables::default();
-    if let Some((source, file)) = &files.acl_file {
-        for (_, user) in file.users() {
-            server.add_user(*source, user, secrets);
+impl ExistingServer {
+    /// A server without any configuration yet.
+    pub(super) fn new(kind: ConfigKind, name: &MappedText) -> Self {
+        ExistingServer {
+            kind,
+            declaration: Spanned::new(name.as_str().into(), name.span()),
+            addresses: Vec::new(),
+            engine: None,
+            release: None,
+            has_modules: false,
+            runtime: None,
+            docs: Vec::new(),
+            order: Vec::new(),
+            acl_file: None,
+            live: None,
+            unknowns: Vec::new(),
         }
     }
-    let mut settings: BTreeMap<String, Vec<SourceLine<'_>>> = BTreeMap::new();
-    for (source, line) in &lines {
-        if line.has_name("user") {
-            if let Ok(user) = read_conf_user(line) {
-                server.add_user(*source, &user, secrets);
+
+    /// The server that a configuration file describes.
+    pub(super) fn from_file(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
+        let start = file.text.span().shrink_to_start();
+        let mut server = Self::new(kind, &MappedText::derived(file.path.to_string_lossy(), start));
+        // Servers resolve includes against their working directory. Assume that it is the file's directory.
+        let process =
+            Process { files: FileSystem::host(start), working_dir: file.dir().into(), ..Process::default() };
+        let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        server.add_config(&file.text, syntax, &process, loader);
+        server
+    }
+
+    /// The server that `--argv` describes.
+    pub(crate) fn from_command_line(command: &str, loader: &mut Loader<'_>) -> Self {
+        let line = loader.add(Path::new("command line"), command).text;
+        let args = shell::split_words(&line).unwrap_or_default();
+        let name = args.first().cloned().unwrap_or_default();
+        Self::from_process(
+            &name,
+            &Process { args, files: FileSystem::host(line.span()), ..Process::default() },
+            loader,
+        )
+    }
+
+    /// The server that a call of `redis-server`, `valkey-sentinel`, `memcached` or the like starts.
+    pub(super) fn from_process(name: &MappedText, process: &Process, loader: &mut Loader<'_>) -> Self {
+        let binary = process.args.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+        let kind = match binary {
+            "memcached" => ConfigKind::Memcached,
+            _ if binary.ends_with("sentinel")
+                || process.args.iter().any(|arg| arg.as_str() == "--sentinel") =>
+            {
+                ConfigKind::Sentinel
             }
-        } else if !line.has_name("sentinel") {
-            let name = line.lowercase_name().into_owned();
-            let name = catalog::directive(target, &name).map_or(name, |directive| directive.name.to_owned());
-            settings.entry(name).or_default().push((*source, line));
-        }
-    }
-    for lines in settings.values() {
-        server.add_setting(lines, target, secrets);
-    }
-    if !server.users.entries.is_empty() {
-        // With an ACL file, `requirepass` has no effect.
-        let password = server.config.get("requirepass").filter(|_| files.acl_file.is_none()).cloned();
-        server.add_implicit_default_user(files.start_span(), password, target);
-    }
-    server
-}
-
-impl ServerTables {
-    /// Adds one setting. `lines` are all occurrences of its directive, in order.
-    fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut ImportedSecrets) {
-        let Some((source, last)) = lines.last() else { return };
-        let known = catalog::directive(target, &last.lowercase_name());
-        let known =
-            known.and_then(|directive| Some((directive, directive.revisions_in(target.versions).last()?)));
-        let Some(value) = spec_value(lines, known, secrets) else { return };
-        let overrode = match known {
-            Some((_, facts)) if facts.repeat != RepeatBehavior::LastWins => Vec::new(),
-            _ => lines[..lines.len() - 1]
-                .iter()
-                .map(|(source, line)| source_span(*source, line.name.span))
-                .collect(),
+            _ => ConfigKind::Server,
         };
-        let entry =
-            RawEntry { key_span: source_span(*source, last.name.span), value, overridden_spans: overrode };
-        self.config.entries.insert(last.lowercase_name().into_owned(), Box::new(entry));
+        let mut server = ExistingServer { unknowns: process.unknowns.clone(), ..Self::new(kind, name) };
+        let mut args = process.args.iter().skip(1).filter(|arg| arg.as_str() != "--sentinel").peekable();
+        if let Some(file) = args.next_if(|arg| !arg.starts_with('-')) {
+            server.include(file, process, loader);
+        }
+        let mut options = name.with_text("");
+        for arg in args {
+            match arg.strip_prefix(if kind == ConfigKind::Memcached { "-" } else { "--" }) {
+                Some(option) => {
+                    options.push_str("\n");
+                    options.push(&arg.slice_ref(if kind == ConfigKind::Memcached { arg } else { option }));
+                }
+                None => {
+                    options.push_str(" ");
+                    options.push(&arg.align(&quote_conf(arg.as_bytes()).unwrap_or_default()));
+                }
+            }
+        }
+        let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::ServerFlags };
+        server.add_config(&options, syntax, process, loader);
+        server
     }
 
-    /// Unless it is declared, the default user has all permissions.
-    pub(super) fn add_implicit_default_user(
+    /// Appends lines in the format of the server's file, and the files that they refer to. `syntax` is how the user
+    /// would add a setting there.
+    pub(super) fn add_config(
         &mut self,
-        span: Span,
-        password: Option<RawNode>,
-        target: &Target,
+        text: &MappedText,
+        syntax: Syntax,
+        process: &Process,
+        loader: &mut Loader<'_>,
     ) {
-        if self.users.get("default").is_some() {
-            return;
+        let (index, doc) = (self.docs.len(), ConfDoc::parse(text.as_str()));
+        let id = loader.sources.add_mapped(text, syntax);
+        self.docs.push((id, doc.clone()));
+        if self.kind == ConfigKind::Acl {
+            self.acl_file = Some((id, AclFile::parse(text.as_str())));
         }
-        let password = password.filter(|password| matches!(password.value, RawValue::Table(_)));
-        let nopass = if password.is_none() { "nopass " } else { "" };
-        let mut user = RawTable::default();
-        // Versions before 6.2 have no rules for channels.
-        let channels = if target.versions.first < Version::new(6, 2, 0) { "" } else { "&* " };
-        user.set("rules", RawValue::Text(format!("{nopass}~* {channels}+@all")), span);
-        if let Some(password) = password {
-            user.set("passwords", password.value, password.span);
-        }
-        self.users.set("default", RawValue::Table(user), span);
-    }
-
-    /// A later declaration replaces an earlier one, as in Redis 6.
-    pub(super) fn add_user(&mut self, source: SourceId, user: &AclUser, secrets: &mut ImportedSecrets) {
-        let name = user.name.to_string_lossy().into_owned();
-        let mut record = RawTable::default();
-        let (mut enabled, mut rules, mut passwords) = (None, Vec::new(), Vec::new());
-        for rule in &user.rules.rules {
-            let span = source_span(source, rule.span);
-            match &rule.rule {
-                AclRule::On | AclRule::Off => enabled = Some((rule.rule == AclRule::On, span)),
-                AclRule::AddPassword(password) => {
-                    passwords.push(secrets.reference(&password.0, &password_variable(&name), span));
-                }
-                AclRule::AddHash(hash) => {
-                    let name = format!("{}_SHA256", password_variable(&name));
-                    let mut reference = secrets.reference(hash.0.as_bytes(), &name, span);
-                    if let RawValue::Table(table) = &mut reference.value {
-                        table.set("hashed", RawValue::Bool(true), span);
+        for (line, directive) in doc.directives() {
+            self.order.push((index, line));
+            let [arg] = directive.args.as_slice() else { continue };
+            let path = || text.slice(arg.span.range()).align(&arg.to_string_lossy());
+            if directive.has_name("include") {
+                self.include(&path(), process, loader);
+            } else if directive.has_name("aclfile") && !arg.value.is_empty() {
+                match process.files.read(
+                    &process.working_dir.join(path().as_str()),
+                    FileKind::ServerConfig,
+                    loader,
+                ) {
+                    Ok(users) => {
+                        self.acl_file = Some((
+                            loader.sources.add_mapped(&users, Syntax::RedisConf),
+                            AclFile::parse(users.as_str()),
+                        ));
                     }
-                    passwords.push(reference);
-                }
-                rule => {
-                    if matches!(rule, AclRule::ResetPass | AclRule::Reset) {
-                        passwords.clear();
+                    Err(error) => {
+                        let scope = UnknownScope::Setting("user".to_owned());
+                        self.unknowns.push(Unknown::new(
+                            scope,
+                            path().span(),
+                            format!("cannot read its ACL file: {error}"),
+                        ));
                     }
-                    let text = write_rule(rule).unwrap_or_default();
-                    rules.push(RawNode {
-                        value: RawValue::Text(String::from_utf8_lossy(&text).into_owned()),
-                        span,
-                    });
                 }
             }
         }
-        // An invalid rule may be a password that is missing its `>`.
-        secrets.spans.extend(user.rules.errors.iter().map(|error| source_span(source, error.span)));
-        let key = source_span(source, user.name.span);
-        // Users are disabled unless they have the rule `on`.
-        match enabled {
-            Some((true, _)) => {}
-            Some((false, span)) => record.set("enabled", RawValue::Bool(false), span),
-            None => record.set("enabled", RawValue::Bool(false), key),
-        }
-        if !passwords.is_empty() {
-            record.set("passwords", RawValue::List(passwords), key);
-        }
-        if !rules.is_empty() {
-            record.set("rules", RawValue::List(rules), key);
-        }
-        self.users.set(&name, RawValue::Table(record), key);
     }
-}
 
-/// Converts all occurrences of a directive into one value. `None` if a line has the wrong number of arguments, or is an
-/// unknown directive that may hold a password.
-fn spec_value(
-    lines: &[SourceLine<'_>],
-    known: Option<(&Directive, &DirectiveFacts)>,
-    secrets: &mut ImportedSecrets,
-) -> Option<RawNode> {
-    let (source, last) = lines.last()?;
-    let span = |source: SourceId, line: &ConfDirective| args_span(source, &line.args, line);
-    let last_span = span(*source, last);
-    let is_malformed_secret = last.args.len() > 1 && known.is_some_and(|(directive, _)| directive.secret);
-    let may_be_secret = is_malformed_secret || may_hold_secret(&last.lowercase_name());
-    if may_be_secret {
-        secrets.spans.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
+    /// Puts lines before all others: the defaults that an image compiles in.
+    pub(super) fn add_defaults(&mut self, text: &MappedText, loader: &mut Loader<'_>) {
+        let own_lines = self.order.len();
+        self.add_config(text, Syntax::ServerFlags, &Process::default(), loader);
+        self.order.rotate_left(own_lines);
     }
-    let Some((directive, facts)) = known else {
-        // Probably a misspelled password directive: keep its value out of the spec.
-        let is_name =
-            last.lowercase_name().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-        if may_be_secret || !is_name {
-            return None;
-        }
-        let items = last.args.iter().map(|arg| string_node(&arg_text(arg), source_span(*source, arg.span)));
-        let mut items: Vec<RawNode> = items.collect();
-        return if items.len() == 1 {
-            items.pop()
-        } else {
-            Some(RawNode { value: RawValue::List(items), span: last_span })
+
+    fn include(&mut self, pattern: &MappedText, process: &Process, loader: &mut Loader<'_>) {
+        let unreadable = |error: &dyn std::fmt::Display| {
+            Unknown::new(UnknownScope::AnySetting, pattern.span(), format!("cannot read this file: {error}"))
         };
-    };
-    if directive.secret {
-        let [password] = last.args.as_slice() else { return None };
-        return Some(match password.value.as_slice() {
-            b"" => string_node("", last_span),
-            password => secrets.reference(password, &password_variable(directive.name), last_span),
+        if self.docs.len() > MAX_FILES {
+            return self.unknowns.push(unreadable(&"too many files include each other"));
+        }
+        let paths = process.files.glob(&process.working_dir.join(pattern.as_str()), loader);
+        for path in paths.map_err(|error| self.unknowns.push(unreadable(&error))).unwrap_or_default() {
+            match process.files.read(&path, FileKind::ServerConfig, loader) {
+                Ok(text) => self.add_config(&text, Syntax::RedisConf, process, loader),
+                Err(error) => self.unknowns.push(unreadable(&error)),
+            }
+        }
+    }
+
+    pub(crate) fn address(&self) -> Option<&str> {
+        self.addresses.first().map(String::as_str)
+    }
+
+    /// The directives in the order in which the server reads them.
+    pub fn lines(&self) -> impl Iterator<Item = (SourceId, &ConfDirective)> {
+        self.order.iter().filter_map(|(doc, line)| {
+            let (id, doc) = &self.docs[*doc];
+            Some((*id, doc.directive(*line)?))
+        })
+    }
+
+    /// The span and name of each repeated user declaration.
+    pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
+        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name("user"));
+        let in_conf = lines.filter_map(|(source, line)| {
+            Some((source, line.args.first()?.span, line.args[0].to_string_lossy()))
         });
+        let in_file = self.acl_file.iter().flat_map(|(source, file)| {
+            file.users().map(|(_, user)| (*source, user.name.span, user.name.to_string_lossy()))
+        });
+        let mut seen = BTreeSet::new();
+        in_conf.chain(in_file).filter_map(move |(source, span, name)| {
+            let is_new = seen.insert(name.clone().into_owned());
+            (!is_new).then(|| (Span { source, start: span.start, end: span.end }, name.into_owned()))
+        })
     }
-    let takes_one_arg = !takes_list(facts);
-    if takes_one_arg && lines.iter().any(|(_, line)| line.args.len() != 1) {
-        return None;
-    }
-    let node = |(source, line): &SourceLine<'_>| {
-        let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
-        let text = args_to_spec_string(facts, &args);
-        let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
-        let value = match (facts.kind, text.as_str()) {
-            (catalog::ValueKind::Bool, "yes" | "no") => RawValue::Bool(text == "yes"),
-            (catalog::ValueKind::Memory(_), _) => match number {
-                Some(bytes) if bytes > 0 => RawValue::Text(format_size(bytes.unsigned_abs())),
-                _ => number.map_or(RawValue::Text(text), RawValue::Integer),
-            },
-            (catalog::ValueKind::Integer(_), _) => number.map_or(RawValue::Text(text), RawValue::Integer),
-            _ => RawValue::Text(text),
+
+    /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
+    pub(crate) fn declares_default_user(&self) -> bool {
+        let is_default = |line: &ConfDirective| {
+            line.has_name("user") && line.args.first().is_some_and(|name| name.value == b"default")
         };
-        RawNode { value, span: span(*source, line) }
-    };
-    if facts.repeat == RepeatBehavior::LastWins || lines.len() == 1 {
-        return lines.last().map(node);
+        self.lines().any(|(_, line)| line.has_name("aclfile") || is_default(line))
     }
-    Some(RawNode { value: RawValue::List(lines.iter().map(node).collect()), span: last_span })
-}
 
-pub(super) fn string_node(text: &str, span: Span) -> RawNode {
-    RawNode { value: RawValue::Text(text.to_owned()), span }
-}
-
-fn arg_text(arg: &text::conf::Arg) -> String {
-    arg.to_string_lossy().into_owned()
-}
-
-/// The name of the environment variable that replaces a password.
-pub(super) fn password_variable(user_or_directive: &str) -> String {
-    let name: String = user_or_directive
-        .chars()
-        .map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' })
-        .collect();
-    match name.as_str() {
-        "REQUIREPASS" | "MASTERAUTH" | "PRIMARYAUTH" | "AUTH_PASS" | "DEFAULT" => "REDIS_PASSWORD".to_owned(),
-        _ => format!("{name}_PASSWORD"),
+    /// The text of the main file, or its command line with each option on its own line.
+    pub fn text(&self) -> &[u8] {
+        self.docs[0].1.to_bytes()
     }
+
+    /// The beginning of the main file.
+    pub(crate) fn start_span(&self) -> Span {
+        Span { source: self.docs[0].0, start: 0, end: 0 }
+    }
+
+    /// The path of the main file, or the binary on its command line.
+    pub fn path(&self) -> &Path {
+        &self.declaration
+    }
+
+    /// The main file's name, sanitized for use as a name in a spec.
+    pub fn name(&self) -> String {
+        sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
+    }
+}
+
+/// Turns any string into a name that a spec accepts.
+pub(super) fn sanitize_name(name: &str) -> String {
+    let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
+    let name: String = name.chars().map(allowed).take(MAX_NAME_LENGTH).collect();
+    let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
+    if name.is_empty() { "server".to_owned() } else { name.to_owned() }
 }

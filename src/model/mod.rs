@@ -10,6 +10,8 @@ mod keyspace;
 mod lower;
 mod origin;
 pub(crate) mod placement;
+#[allow(dead_code)]
+pub mod runtime;
 mod service;
 mod settings;
 mod topology;

@@ -24,6 +24,8 @@ use super::users::{Permissions, evaluate_rules};
 pub struct Model {
     /// False if the model was built from a server's own configuration files.
     pub has_spec: bool,
+    /// Set if the model is one existing server in a container or unit.
+    pub runtime: Option<super::runtime::Runtime>,
     pub name: String,
     pub hosts: Vec<Host>,
     /// Redis and Valkey deployments.

@@ -3,19 +3,55 @@
 
 use super::{Compiled, compile_layers};
 use crate::check::conf::{LineError, LineVerdict, ServerMode, validate_conf};
-use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, SourceId, Span, Syntax, builtin};
-use crate::import::{self, ConfigKind, ImportedSecrets, ServerFiles};
+use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, SourceId, Sources, Span, Syntax, builtin};
+use crate::import::{self, ConfigKind, ExistingServer, ImportedSecrets, Stack};
 use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported_minors};
 use crate::servers::value::StartupError;
 use crate::spec::{Date, Layers};
 
+/// A row of the table that `check` ends with.
+#[derive(Debug, Clone)]
+pub struct CheckedServer {
+    pub name: crate::diagnostic::Spanned<String>,
+    pub kind: ConfigKind,
+    /// How many pods or containers run from this declaration.
+    pub copies: usize,
+    pub release: Release,
+    /// Whether neither the input nor `--version` states the release.
+    pub is_release_assumed: bool,
+    pub unknowns: Vec<import::Unknown>,
+}
+
+/// Checks each server, and those that work together as a whole. Every span of the result is in a real file.
+pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Compiled {
+    let mut all = Compiled {
+        sources: stack.sources.clone().with_syntax(Syntax::RedisConf),
+        diagnostics: stack.diagnostics.clone(),
+        ..Compiled::default()
+    };
+    for server in &stack.servers {
+        let checked = check_config_files(&stack.sources, server, requested, today);
+        all.diagnostics.append(checked.diagnostics);
+        all.password_spans.extend(checked.password_spans);
+        all.servers.extend(checked.servers);
+        all.version_note = checked.version_note;
+    }
+    super::locate::move_to_real_files(&mut all);
+    all
+}
+
 /// Checks the files of one server, against the requested or detected release, or else against the newest one that
 /// accepts them. If none does, the one with the fewest errors is used.
-pub fn check_config_files(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
-    if let Some(release) = requested.or(files.release) {
+pub(super) fn check_config_files(
+    sources: &Sources,
+    files: &ExistingServer,
+    requested: Option<Release>,
+    today: Date,
+) -> Compiled {
+    if let Some(release) = requested.or(files.release.map(|release| release.value)) {
         return Compiled {
             version_note: Some(format!("checked for {release}")),
-            ..compile_for_release(files, release, today)
+            ..compile_for_release(sources, files, release, today)
         };
     }
     let engines = match files.kind {
@@ -33,7 +69,7 @@ pub fn check_config_files(files: &ServerFiles, requested: Option<Release>, today
     let mut newest_error = None;
     for (engine, versions) in releases {
         let release = Release { engine, versions };
-        let mut compiled = compile_for_release(files, release, today);
+        let mut compiled = compile_for_release(sources, files, release, today);
         let errors = compiled.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint()).count();
         if newest_error.is_none() {
             let error = compiled.diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
@@ -56,7 +92,8 @@ pub fn check_config_files(files: &ServerFiles, requested: Option<Release>, today
 }
 
 pub(super) fn compile_for_release(
-    files: &ServerFiles,
+    sources: &Sources,
+    files: &ExistingServer,
     Release { engine, versions }: Release,
     today: Date,
 ) -> Compiled {
@@ -64,13 +101,13 @@ pub(super) fn compile_for_release(
         && versions.first < supported_minors(engine)[supported_minors(engine).len() - 1].range.first
     {
         let title = format!("{} {versions} is not supported", engine.title());
-        let name = files.sources.get(files.start_span().source).name.clone();
+        let name = sources.get(files.start_span().source).name.clone();
         let known: Vec<String> =
             supported_minors(engine).iter().map(|minor| minor.range.to_string()).collect();
         let diagnostic = Diagnostic::at(builtin::UNSUPPORTED_VERSION, Location::Named(name), title)
             .help(format!("the supported versions are {}", known.join(", ")));
         return Compiled {
-            sources: files.sources.clone(),
+            sources: sources.clone(),
             diagnostics: std::iter::once(diagnostic).collect(),
             ..Compiled::default()
         };
@@ -82,23 +119,33 @@ pub(super) fn compile_for_release(
     let (root, problems) = import::single_server_spec(files, &target, &mut secrets);
     let syntax = if files.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
     let layers = Layers {
-        sources: files.sources.clone().with_syntax(syntax),
+        sources: sources.clone().with_syntax(syntax),
         root,
         main_file_span: Some(files.start_span()),
         is_imported: true,
         ..Layers::default()
     };
     let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
+    compiled.servers.push(CheckedServer {
+        name: files.declaration.as_ref().map(|name| name.to_string_lossy().into_owned()),
+        kind: files.kind,
+        copies: 1,
+        release: Release { engine, versions },
+        is_release_assumed: files.release.is_none(),
+        unknowns: files.unknowns.clone(),
+    });
     compiled.password_spans = secrets.spans;
     let diagnostics = std::mem::take(&mut compiled.diagnostics);
-    compiled.diagnostics =
-        diagnostics.into_iter().filter_map(|diagnostic| restrict_to_file(diagnostic, files)).collect();
+    compiled.diagnostics = diagnostics
+        .into_iter()
+        .filter_map(|diagnostic| restrict_to_file(diagnostic, sources, files))
+        .collect();
     let rejected = problems
         .into_iter()
         .map(|(span, problem)| Diagnostic::new(builtin::SYNTAX, span, problem.to_string()));
     compiled.diagnostics.extend(rejected);
     if matches!(files.kind, ConfigKind::Server | ConfigKind::Sentinel) {
-        report_rejected_lines(files, &target, &mut compiled.diagnostics);
+        report_rejected_lines(sources, files, &target, &mut compiled.diagnostics);
     }
     // Since 7.0, a duplicate user is an error (verified on 7.0.15). 6.x uses the last line.
     if versions.first >= Version::new(7, 0, 0) {
@@ -107,8 +154,8 @@ pub(super) fn compile_for_release(
         });
         compiled.diagnostics.extend(duplicates);
     }
-    compiled.diagnostics.extend(files.unreadable_includes.iter().map(|(span, reason)| {
-        let title = format!("cannot check the settings that this line includes: {reason}");
+    compiled.diagnostics.extend(files.unknowns.iter().map(|import::Unknown { span, reason, .. }| {
+        let title = format!("only partly checked: {reason}");
         Diagnostic::new(crate::check::rules::unseen_include::RULE, *span, title)
     }));
     compiled.diagnostics.sort();
@@ -116,7 +163,12 @@ pub(super) fn compile_for_release(
 }
 
 /// Adds the lines that a server rejects and that have no error yet, such as those that a later line overrides.
-fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut Diagnostics) {
+fn report_rejected_lines(
+    sources: &Sources,
+    files: &ExistingServer,
+    target: &Target,
+    diagnostics: &mut Diagnostics,
+) {
     let mode = if files.kind == ConfigKind::Sentinel { ServerMode::Sentinel } else { ServerMode::Server };
     for (id, doc) in &files.docs {
         let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
@@ -128,17 +180,18 @@ fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut
             !reported.iter().any(|other| content.start <= other.start && other.start < content.end)
         };
         let rejected = validation.lines.iter().filter(is_unreported);
-        let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
+        let rejected: Vec<Diagnostic> =
+            rejected.filter_map(|line| diagnose_line(*id, line, sources)).collect();
         diagnostics.extend(rejected);
         if validation.startup_errors.contains(&StartupError::UsersAndAclFile) {
             let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
-            let location = Location::Named(files.sources.get(*id).name.clone());
+            let location = Location::Named(sources.get(*id).name.clone());
             diagnostics.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, location, title));
         }
     }
 }
 
-fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> Option<Diagnostic> {
+fn diagnose_line(source: SourceId, line: &LineVerdict, sources: &Sources) -> Option<Diagnostic> {
     let problem = line.problem.as_ref()?;
     let rule = match problem {
         LineError::Syntax(_) => builtin::SYNTAX,
@@ -147,7 +200,7 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> O
         _ => builtin::INVALID_VALUE,
     };
     let span = Span { source, start: line.span.start, end: line.span.end };
-    let mut words = files.sources.slice(span).split_whitespace();
+    let mut words = sources.slice(span).split_whitespace();
     let name = match (words.next().unwrap_or_default(), words.next()) {
         ("sentinel", Some(subcommand)) => format!("sentinel {subcommand}"),
         (name, _) => name.trim_start_matches('-').to_owned(),
@@ -163,7 +216,11 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> O
 const STOCK_LINES: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
 /// Drops a diagnostic, or the parts of it, that are about the generated spec rather than the file.
-fn restrict_to_file(mut diagnostic: Diagnostic, files: &ServerFiles) -> Option<Diagnostic> {
+fn restrict_to_file(
+    mut diagnostic: Diagnostic,
+    sources: &Sources,
+    files: &ExistingServer,
+) -> Option<Diagnostic> {
     if diagnostic.rule.needs != Needs::Settings {
         return None;
     }
@@ -171,7 +228,7 @@ fn restrict_to_file(mut diagnostic: Diagnostic, files: &ServerFiles) -> Option<D
     if diagnostic.rule == crate::check::rules::ignored_requirepass::RULE && !files.declares_default_user() {
         return None;
     }
-    let line = diagnostic.span().map(|span| files.sources.line(span));
+    let line = diagnostic.span().map(|span| sources.line(span));
     if diagnostic.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| STOCK_LINES.contains(&line)) {
         return None;
     }
@@ -179,7 +236,7 @@ fn restrict_to_file(mut diagnostic: Diagnostic, files: &ServerFiles) -> Option<D
     let is_in_file = |span: Span| span.start < span.end;
     diagnostic.related.retain(|related| is_in_file(related.span));
     if !diagnostic.span().is_some_and(is_in_file) {
-        diagnostic.location = Location::Named(files.sources.get(files.start_span().source).name.clone());
+        diagnostic.location = Location::Named(sources.get(files.start_span().source).name.clone());
         diagnostic.label = None;
     }
     diagnostic.fix = None;

@@ -13,8 +13,8 @@ use super::existing::{check_config_files, compile_for_release};
 use super::{Compiled, compile_layers};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span};
 use crate::import::{
-    ConfigKind, ImportedInstance, ImportedSecrets, LAYOUT_DIRECTIVES, ServerFiles, SpecDraft, as_text,
-    build_skeleton, set_path_with_span,
+    ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, LAYOUT_DIRECTIVES, SpecDraft, Stack,
+    as_text, build_skeleton, set_path_with_span,
 };
 use crate::model::{Deployment, ExpectedValue, Model, Node, readable_config};
 use crate::servers::catalog::{self, Release, Target, Version};
@@ -38,23 +38,17 @@ pub struct ImportedSpec {
 /// A version that is not supported.
 pub fn import(
     name: &str,
-    servers: &[ServerFiles],
+    stack: &Stack,
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, String> {
-    let mut sources = Sources::default();
-    for files in servers {
-        let copied = sources.iter().len();
-        for source in files.sources.iter().skip(copied) {
-            sources.add(source.name.clone(), source.text.clone());
-        }
-    }
+    let Stack { sources, servers, .. } = stack;
     let mut secrets = ImportedSecrets::default();
     let mut errors = Vec::new();
-    let target = |files: &ServerFiles| {
+    let target = |files: &ExistingServer| {
         let checked = match &files.live {
             Some(running) => return Ok(running.target),
-            None => check_config_files(files, release, today),
+            None => check_config_files(sources, files, release, today),
         };
         let hard_errors = checked.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
         errors.extend(hard_errors.filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?))));
@@ -73,18 +67,19 @@ pub fn import(
     let mut draft = build_skeleton(name, &instances);
     let mut used = BTreeSet::new();
     collect_spans(&draft.root, &mut used);
-    if let Some(model) = compile_table(&draft.root, &sources, today).model {
-        add_settings(&mut draft, &instances, &model, &mut used, today);
+    if let Some(model) = compile_table(&draft.root, sources, today).model {
+        add_settings(&mut draft, &instances, &model, sources, &mut used, today);
     }
     let is_lost_password =
         |span: &Span| sources.line(*span).to_lowercase().contains("pas") && !used.contains(span);
     let removed = repair::make_valid(
         &mut draft,
-        &sources,
+        sources,
         errors.iter().map(|(_, span)| span).any(is_lost_password),
         today,
     );
     let classifier = lines::LineClassifier {
+        sources,
         servers,
         used_spans: used,
         secret_spans: &secrets.spans,
@@ -122,7 +117,7 @@ fn review_notes(
         );
     }
     let mut renames =
-        all_files().flat_map(ServerFiles::lines).filter(|(_, line)| line.has_name("rename-command"));
+        all_files().flat_map(ExistingServer::lines).filter(|(_, line)| line.has_name("rename-command"));
     if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
         notes.push(
             "the new names in `rename-command` are in the spec: everyone who can read it knows them"
@@ -165,6 +160,7 @@ fn add_settings(
     draft: &mut SpecDraft,
     instances: &[ImportedInstance<'_>],
     model: &Model,
+    sources: &Sources,
     used: &mut BTreeSet<Span>,
     today: Date,
 ) {
@@ -179,7 +175,7 @@ fn add_settings(
         let settings = match deployment
             .and_then(|deployment| Some((deployment, deployment.nodes.iter().find(|node| node.id.0 == *id)?)))
         {
-            Some((deployment, node)) => differing_settings(instance, deployment, node, today),
+            Some((deployment, node)) => differing_settings(sources, instance, deployment, node, today),
             None => non_server_settings(instance),
         };
         collect_spans(&settings, used);
@@ -319,7 +315,7 @@ fn non_server_settings(instance: &ImportedInstance<'_>) -> RawTable {
         && let Some(entry) = settings.entries.get_mut("listen")
     {
         // For a local server, the spec derives the same address.
-        let is_local = instance.files.address.as_deref().is_none_or(|address| address == "127.0.0.1");
+        let is_local = instance.files.address().is_none_or(|address| address == "127.0.0.1");
         if is_local && as_text(&entry.value.value).as_deref() == Some("127.0.0.1") {
             settings.entries.remove("listen");
         } else if !matches!(entry.value.value, RawValue::Table(_)) {
@@ -357,6 +353,7 @@ fn keep_wildcard_bind(instance: &ImportedInstance<'_>, settings: &mut RawTable) 
 
 /// The settings of a server that differ from those that the spec already gives it.
 fn differing_settings(
+    sources: &Sources,
     instance: &ImportedInstance<'_>,
     deployment: &Deployment,
     node: &Node,
@@ -364,7 +361,7 @@ fn differing_settings(
 ) -> RawTable {
     let version = deployment.target.versions.last;
     let release = Release { engine: deployment.target.engine, versions: deployment.target.versions };
-    let existing = compile_for_release(instance.files, release, today);
+    let existing = compile_for_release(sources, instance.files, release, today);
     let original: BTreeMap<&str, ExpectedValue> = existing
         .model
         .iter()
@@ -399,7 +396,7 @@ fn differing_settings(
         let is_live_announce_ip = instance.files.live.is_some() && name.ends_with("-announce-ip");
         // Keep references to files that we could not read.
         let is_unread = (name == "aclfile" && instance.files.acl_file.is_none())
-            || (name == "include" && !instance.files.unreadable_includes.is_empty());
+            || (name == "include" && !instance.files.unknowns.is_empty());
         let is_layout = LAYOUT_DIRECTIVES.contains(&name)
             && name != "bind"
             && !has_no_port

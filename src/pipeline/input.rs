@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::existing::check_config_files;
+use super::existing::check_stack;
 use super::fix::{self, EditedFile};
 use super::import::import;
 use super::{Compiled, compile, compile_modified};
 use crate::diagnostic::Edit;
 use crate::files::{self, AccessPolicy, ConfinedReader, FileError};
-use crate::import::{ConfigKind, ServerFiles, is_manifest, servers_in_manifest};
+use crate::import::{ExistingServer, Loader, Stack};
 use crate::model::placement::repin;
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -18,11 +18,7 @@ pub(crate) struct Input {
     name: PathBuf,
     pub(crate) reader: ConfinedReader,
     /// The servers that the input configures. Empty for a spec.
-    pub(crate) servers: Vec<ServerFiles>,
-    /// A message for each file that the input refers to and that could not be read.
-    pub(crate) unread_files: Vec<String>,
-    /// Whether one of them exists, but was skipped because it may hold secrets.
-    has_skipped_files: bool,
+    pub(crate) stack: Stack,
 }
 
 impl Input {
@@ -31,9 +27,7 @@ impl Input {
         Input {
             name: ConfinedReader::input_name(path).to_owned(),
             reader: ConfinedReader::for_inputs(&[path], policy),
-            servers: Vec::new(),
-            unread_files: Vec::new(),
-            has_skipped_files: false,
+            stack: Stack::default(),
         }
     }
 
@@ -43,7 +37,7 @@ impl Input {
         let has_spec_extension =
             path.extension().is_some_and(|extension| extension == "toml" || extension == "json");
         match input.reader.read_config_input(&input.name) {
-            Ok(text) => input.parse_servers(text, 0)?,
+            Ok(text) => input.parse_servers(&text),
             Err(error @ FileError::UnexpectedContent(_)) if !has_spec_extension => {
                 return Err(input.read_error(error));
             }
@@ -53,46 +47,11 @@ impl Input {
         Ok(input)
     }
 
-    /// Source IDs start at `first_source_id`, so that spans from several inputs do not collide.
-    fn parse_servers(&mut self, text: String, first_source_id: usize) -> Result<(), String> {
-        let (name, reader) = (&self.name, self.reader.server_config_reader());
-        if !is_manifest(name, &text) {
-            let kind = ConfigKind::detect(name, &text);
-            self.servers.extend(
-                kind.map(|kind| {
-                    ServerFiles::read_with_first_source(first_source_id, kind, name, text, &reader)
-                }),
-            );
-            self.has_skipped_files = reader.has_skipped_files();
-            // An include that is merely missing is reported by the `unseen-include` rule instead.
-            if self.has_skipped_files {
-                self.unread_files = reader.take_failures();
-            }
-            return Ok(());
-        }
-        let containers = servers_in_manifest(name, &text, &reader).map_err(|error| self.read_error(error))?;
-        if containers.is_empty() {
-            return Err(format!("{} starts no Redis, Valkey or memcached", name.display()));
-        }
-        for container in containers {
-            let source_id = next_source_id(&self.servers).max(first_source_id);
-            let mut server = ServerFiles::read_with_first_source(
-                source_id,
-                container.kind,
-                Path::new(&container.name),
-                container.text,
-                &reader,
-            );
-            (server.address, server.release) = (container.address, container.release);
-            self.servers.push(server);
-        }
-        (self.unread_files, self.has_skipped_files) = (reader.take_failures(), reader.has_skipped_files());
-        Ok(())
-    }
-
-    /// Fails if a file was skipped, because a spec imported without it could lack its password or listen address.
-    fn require_all_files(&self) -> Result<(), String> {
-        if self.has_skipped_files { Err(self.unread_files.join("\n")) } else { Ok(()) }
+    fn parse_servers(&mut self, text: &str) {
+        let files = self.reader.server_config_reader();
+        let mut loader = Loader::new(&files);
+        let servers = loader.read_input(&self.name, text);
+        self.stack = loader.finish(servers);
     }
 
     fn read_error(&self, error: impl std::fmt::Display) -> String {
@@ -114,32 +73,18 @@ impl Input {
 
     /// Checks the spec or each of the servers, and returns the results with their display names.
     pub(crate) fn check(&self, release: Option<Release>, today: Date) -> Vec<(PathBuf, Compiled)> {
-        if self.servers.is_empty() {
+        if self.stack.servers.is_empty() {
             let mut compiled = self.compile(today);
             compiled.check_custom_templates();
             return vec![(self.name.clone(), compiled)];
         }
-        let check_server = |server: &ServerFiles| {
-            let name = match server.path() {
-                path if path == self.name => path.to_owned(),
-                container => format!("{}, as {}", self.name.display(), container.display()).into(),
-            };
-            (
-                name,
-                Compiled {
-                    has_skipped_files: self.has_skipped_files,
-                    ..check_config_files(server, release, today)
-                },
-            )
-        };
-        self.servers.iter().map(check_server).collect()
+        vec![(self.name.clone(), check_stack(&self.stack, release, today))]
     }
 
     /// Imports a spec from the servers, for [`Self::compile`] and [`Self::edit`] to use.
     pub(super) fn import_servers(&mut self, release: Option<Release>, today: Date) -> Result<(), String> {
-        self.require_all_files()?;
         let name = self.name.file_stem().unwrap_or_default().to_string_lossy();
-        let imported = import(&name, &self.servers, release, today)?;
+        let imported = import(&name, &self.stack, release, today)?;
         self.name = self.reader.replace_input(imported.text);
         Ok(())
     }
@@ -150,38 +95,18 @@ impl Input {
     }
 }
 
-/// Reads inputs that must all configure servers. Returns the servers and [`Input::unread_files`].
-pub(crate) fn read_servers(
-    paths: &[PathBuf],
-    policy: AccessPolicy<'_>,
-) -> Result<(Vec<ServerFiles>, Vec<String>), String> {
-    let (mut servers, mut unread_files) = (Vec::new(), Vec::new());
-    for path in paths {
-        let mut input = Input::spec(path, policy);
-        let text = input.reader.read_config_input(&input.name).map_err(|error| input.read_error(error))?;
-        input.parse_servers(text, next_source_id(&servers))?;
-        input.require_all_files()?;
-        if input.servers.is_empty() {
-            return Err(format!("{} is not the configuration of a server", input.name.display()));
-        }
-        servers.extend(input.servers);
-        unread_files.extend(input.unread_files);
+/// Reads inputs that must all configure servers.
+pub(crate) fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, String> {
+    let reader = ConfinedReader::for_inputs(paths, policy);
+    let files = reader.server_config_reader();
+    let (mut loader, mut servers) = (Loader::new(&files), Vec::new());
+    for path in paths.iter().map(|path| ConfinedReader::input_name(path)) {
+        let text = reader
+            .read_config_input(path)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        servers.extend(loader.read_input(path, &text));
     }
-    // An ACL file that one of the servers refers to is not a server of its own.
-    let acl_file =
-        |server: &ServerFiles| Some(PathBuf::from(&server.sources.get(server.acl_file.as_ref()?.0).name));
-    let acl_files: Vec<_> =
-        servers.iter().filter(|server| server.kind != ConfigKind::Acl).filter_map(acl_file).collect();
-    servers.retain(|server| {
-        server.kind != ConfigKind::Acl
-            || acl_files.iter().all(|path| path.file_name() != server.path().file_name())
-    });
-    Ok((servers, unread_files))
-}
-
-/// The first source ID that none of the servers uses.
-pub(super) fn next_source_id(servers: &[ServerFiles]) -> usize {
-    servers.last().map_or(0, |server| server.sources.iter().len())
+    Ok(loader.finish(servers))
 }
 
 /// Checks a server's command line. It may refer to the same files as an input in the current directory.
@@ -193,8 +118,9 @@ pub(crate) fn check_command(
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
     let reader = reader.server_config_reader();
-    let compiled = check_config_files(&ServerFiles::from_command_line(command, &reader), release, today);
-    Compiled { has_skipped_files: reader.has_skipped_files(), ..compiled }
+    let mut loader = Loader::new(&reader);
+    let server = ExistingServer::from_command_line(command, &mut loader);
+    check_stack(&loader.finish(vec![server]), release, today)
 }
 
 /// Writes edited specs back to the files that they were read from.

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::input::next_source_id;
-use crate::import::{ServerFiles, server_files_from_state};
+use crate::import::{Stack, server_files_from_state};
 use crate::live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
     detect_and_observe, discover_sentinels, reported_peers,
@@ -31,7 +30,7 @@ pub(crate) struct LiveImportSummary {
 
 impl LiveImport<'_> {
     /// Appends the configuration of each running server to `servers`.
-    pub(crate) fn read_into(&self, servers: &mut Vec<ServerFiles>) -> LiveImportSummary {
+    pub(crate) fn read_into(&self, stack: &mut Stack) -> LiveImportSummary {
         let mut summary = LiveImportSummary::default();
         let (mut seen_addresses, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
         let unique = self.addresses.iter().filter(|address| seen_addresses.insert(address.to_string()));
@@ -49,9 +48,9 @@ impl LiveImport<'_> {
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
                 continue;
             }
-            match server_files_from_state(next_source_id(servers), &address, &state) {
+            match server_files_from_state(stack, &address, &state) {
                 Ok(config) => {
-                    servers.push(config);
+                    stack.servers.push(config);
                     summary.servers_read += 1;
                 }
                 Err(reason) => {

@@ -11,6 +11,7 @@ pub mod import;
 pub(crate) mod input;
 pub(crate) mod layers;
 pub(crate) mod live_import;
+mod locate;
 pub(crate) mod measure;
 pub(crate) mod upgrade;
 
@@ -39,6 +40,8 @@ pub struct Compiled {
     pub has_skipped_files: bool,
     /// If this is the configuration of an existing server: the version that it was checked for.
     pub version_note: Option<String>,
+    /// The existing servers that were checked. Empty for a spec.
+    pub servers: Vec<existing::CheckedServer>,
     /// The spans of passwords in the configuration of an existing server.
     pub password_spans: Vec<Span>,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
 use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, quoted_list};
-use crate::import::{ConfigKind, LAYOUT_DIRECTIVES, ServerFiles};
+use crate::import::{ConfigKind, ExistingServer, LAYOUT_DIRECTIVES};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::fix::{FixOutcome, diagnostic_key, is_template};
@@ -164,7 +164,7 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Upgrad
 
 /// Drops the changes to what `import` added around the files (directories, placeholder servers), and converts advice to
 /// redis.conf syntax.
-pub(crate) fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ServerFiles]) {
+pub(crate) fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ExistingServer]) {
     let has_kind = |kind: ConfigKind| files.iter().any(|files| files.kind == kind);
     let (has_servers, only_users) =
         (!has_kind(ConfigKind::Sentinel) || has_kind(ConfigKind::Server), !has_kind(ConfigKind::Server));

@@ -18,6 +18,9 @@ fn setting(suggestion: &Suggestion, syntax: Syntax) -> Vec<String> {
             .iter()
             .map(|args| write_directive(name, args).unwrap_or_else(|_| name.clone()))
             .collect(),
+        (_, Syntax::ServerFlags) => {
+            setting(suggestion, Syntax::RedisConf).iter().map(|line| format!("--{line}")).collect()
+        }
         (Suggestion::Set { name, value }, Syntax::MemcachedFlags) => {
             arguments(value).concat().iter().map(|value| memcached_flag(name, value)).collect()
         }

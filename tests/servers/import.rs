@@ -12,7 +12,7 @@ use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::spec_files::SpecFiles;
-use cachewright::import::{ConfigKind, ServerFiles};
+use cachewright::import::{ConfigKind, Stack};
 use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
 use cachewright::render::{RenderOptions, Secret, SecretSource, render_all, sha256_hex};
@@ -130,7 +130,7 @@ fn accepted_files(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
     let text = std::fs::read_to_string(path).unwrap();
     let kind = ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
-    let files = [ServerFiles::read(kind, path, text, &SpecFiles::default())];
+    let files = Stack::from_memory(&[(&path.to_string_lossy(), &text)]);
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked_model() else {

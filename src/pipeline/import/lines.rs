@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::diagnostic::{Rule, SourceId, Span, builtin};
-use crate::import::{ConfigKind, LAYOUT_DIRECTIVES, ServerFiles};
+use crate::import::{ConfigKind, ExistingServer, LAYOUT_DIRECTIVES};
 use crate::servers::text::ByteRange;
 use crate::servers::text::conf::ConfDirective;
 
@@ -55,7 +55,8 @@ impl LineOutcome {
 
 /// Classifies lines by the spans that ended up in the spec, in secrets or in errors.
 pub(super) struct LineClassifier<'a> {
-    pub(super) servers: &'a [ServerFiles],
+    pub(super) sources: &'a crate::diagnostic::Sources,
+    pub(super) servers: &'a [ExistingServer],
     pub(super) used_spans: BTreeSet<Span>,
     pub(super) secret_spans: &'a [Span],
     /// The errors in the files.
@@ -65,9 +66,9 @@ pub(super) struct LineClassifier<'a> {
 }
 
 impl LineClassifier<'_> {
-    pub(super) fn report(&self, files: &ServerFiles) -> Vec<LineReport> {
+    pub(super) fn report(&self, files: &ExistingServer) -> Vec<LineReport> {
         let line_report = |source, span: ByteRange, name: String, outcome| {
-            let location = files.sources.locate(Span { source, start: span.start, end: span.end });
+            let location = self.sources.locate(Span { source, start: span.start, end: span.end });
             LineReport { location: format!("{}:{}", location.file, location.start.line), name, outcome }
         };
         let lines: Vec<_> = files.lines().collect();
@@ -142,8 +143,11 @@ impl LineClassifier<'_> {
     /// Whether the spec has the same line from another file.
     fn has_imported_duplicate(&self, line: &ConfDirective) -> bool {
         let words = |line: &ConfDirective| line.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>();
-        let mut duplicates =
-            self.servers.iter().flat_map(ServerFiles::lines).filter(|(_, other)| words(other) == words(line));
+        let mut duplicates = self
+            .servers
+            .iter()
+            .flat_map(ExistingServer::lines)
+            .filter(|(_, other)| words(other) == words(line));
         duplicates.any(|(source, other)| self.used_spans.iter().any(|span| is_within(*span, source, other)))
     }
 }

@@ -4,30 +4,36 @@ use proptest::prelude::*;
 
 use super::lines::LineOutcome;
 use super::*;
-use crate::spec::NoFiles;
+use crate::spec::MemoryFiles;
 
 const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
 
 fn imported(text: &str) -> Option<ImportedSpec> {
-    let path = Path::new("a.conf");
-    let files = ServerFiles::read(ConfigKind::detect(path, text)?, path, text.to_owned(), &NoFiles);
-    import("x", &[files], Some("7.0".parse().unwrap()), TODAY).ok()
+    let stack = Stack::from_memory(&[("a.conf", text)]);
+    stack.servers.first()?;
+    import("x", &stack, Some("7.0".parse().unwrap()), TODAY).ok()
 }
 
 #[test]
 fn an_unsupported_version_is_an_error() {
-    let files = ServerFiles::read(ConfigKind::Server, Path::new("a.conf"), "port 1\n".to_owned(), &NoFiles);
-    let error = import("x", &[files], Some("5.0".parse().unwrap()), TODAY).unwrap_err();
+    let error =
+        import("x", &Stack::from_memory(&[("a.conf", "port 1\n")]), Some("5.0".parse().unwrap()), TODAY)
+            .unwrap_err();
     assert_eq!(error, "cannot import a.conf: Redis 5.0 is not supported");
 }
 
 #[test]
 fn servers_on_one_host_keep_their_ports_and_users() {
-    let (a, b) = (Path::new("a.conf"), Path::new("b.conf"));
-    let first = ServerFiles::read(ConfigKind::Server, a, "user x on nopass ~* +get\n".to_owned(), &NoFiles);
-    let text = "port 7000\nreplicaof 127.0.0.1 6379\nuser y on nopass ~* +get\n".to_owned();
-    let second = ServerFiles::read_with_first_source(1, ConfigKind::Server, b, text, &NoFiles);
-    let text = import("x", &[first, second], Some("7.0".parse().unwrap()), TODAY).unwrap().text;
+    let files = MemoryFiles::new(&[]);
+    let mut loader = crate::import::Loader::new(&files);
+    let mut servers = loader.read_input(Path::new("a.conf"), "port 6379\nuser x on nopass ~* +get\n");
+    servers.extend(
+        loader.read_input(
+            Path::new("b.conf"),
+            "port 7000\nreplicaof 127.0.0.1 6379\nuser y on nopass ~* +get\n",
+        ),
+    );
+    let text = import("x", &loader.finish(servers), Some("7.0".parse().unwrap()), TODAY).unwrap().text;
     for part in ["local-6380", "port = 7000", "\nx = {", "\ny = {"] {
         assert!(text.contains(part), "{part}: {text}");
     }
@@ -90,17 +96,13 @@ fn a_malformed_password_line_does_not_allow_the_open_server_lint() {
 
 #[test]
 fn dropped_and_guessed_values_get_a_note() {
-    let sentinel = |first_source, name, time| {
+    let no_files = MemoryFiles::new(&[]);
+    let mut loader = crate::import::Loader::new(&no_files);
+    let servers = [("a.conf", 5000), ("b.conf", 5000), ("c.conf", 9000)].map(|(name, time)| {
         let text = format!("sentinel monitor m 10.0.0.1 6379 2\nsentinel down-after-milliseconds m {time}\n");
-        ServerFiles::read_with_first_source(
-            first_source,
-            ConfigKind::Sentinel,
-            Path::new(name),
-            text,
-            &NoFiles,
-        )
-    };
-    let files = [sentinel(0, "a.conf", 5000), sentinel(1, "b.conf", 5000), sentinel(2, "c.conf", 9000)];
+        loader.read_input(Path::new(name), &text)
+    });
+    let files = loader.finish(servers.concat());
     let notes = import("x", &files, None, TODAY).unwrap().notes;
     assert!(
         notes.len() == 2 && notes[0].contains("--version") && notes[1].starts_with("c.conf:2"),

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::import::{ConfigKind, ServerFiles};
-use cachewright::pipeline::existing::check_config_files;
+use cachewright::import::{ConfigKind, Stack};
+use cachewright::pipeline::existing::check_stack;
 use cachewright::report::{self, PrintOptions};
 use cachewright::spec::Date;
 
@@ -22,8 +22,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
             eprintln!("{}: not the configuration of a server", path.display());
             continue;
         };
-        let compiled =
-            check_config_files(&ServerFiles::read(kind, path, text, &SpecFiles::default()), None, today);
+        let compiled = check_stack(&Stack::from_memory(&[(&path.to_string_lossy(), &text)]), None, today);
 
         for finding in compiled.diagnostics.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::instance::{ImportedInstance, same_host};
-use super::{ConfigKind, ServerFiles};
+use super::{ConfigKind, ExistingServer};
 use crate::spec::TopologyKind;
 
 /// Servers that become one deployment.
@@ -108,7 +108,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
 }
 
 /// Derives a name from the file name or else its directory, ignoring numbers and generic words.
-pub(super) fn name_from_path(files: &ServerFiles, fallback: &str) -> String {
+pub(super) fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
     const GENERIC_WORDS: [&str; 14] = [
         "redis",
         "valkey",

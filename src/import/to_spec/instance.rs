@@ -7,14 +7,14 @@ use super::secrets::ImportedSecrets;
 use super::sentinel::{MonitoredPrimary, read_sentinel};
 use super::server::{ServerTables, read_server};
 use super::tables::as_text;
-use super::{ConfigKind, ServerFiles, memcached};
+use super::{ConfigKind, ExistingServer, memcached};
 use crate::diagnostic::Span;
 use crate::servers::catalog::Target;
 use crate::spec::raw::{RawTable, RawValue};
 
 #[derive(Debug)]
 pub(crate) struct ImportedInstance<'f> {
-    pub files: &'f ServerFiles,
+    pub files: &'f ExistingServer,
     pub target: Target,
     /// `None` if the files neither announce nor bind a specific address.
     pub(super) address: Option<String>,
@@ -45,7 +45,7 @@ pub(crate) const LAYOUT_DIRECTIVES: [&str; 13] = [
 ];
 
 impl<'f> ImportedInstance<'f> {
-    pub(crate) fn read(files: &'f ServerFiles, target: Target, secrets: &mut ImportedSecrets) -> Self {
+    pub(crate) fn read(files: &'f ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
         let lines: Vec<_> = files.lines().collect();
         let ServerTables { mut config, users } = if files.kind == ConfigKind::Memcached {
             let (config, _) = memcached::read_options(files.start_span().source, files.text());
@@ -86,8 +86,8 @@ impl<'f> ImportedInstance<'f> {
         };
         ImportedInstance {
             address: files
-                .address
-                .clone()
+                .address()
+                .map(str::to_owned)
                 .or_else(|| text(&announce_settings))
                 .filter(|address| !address.is_empty())
                 .or(bind_address),

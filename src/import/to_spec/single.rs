@@ -3,7 +3,7 @@
 use super::secrets::ImportedSecrets;
 use super::sentinel::read_sentinel;
 use super::server::{ServerTables, read_server};
-use super::{ConfigKind, ServerFiles, memcached};
+use super::{ConfigKind, ExistingServer, memcached};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{Engine, Modules, Target, Version};
 use crate::servers::text;
@@ -19,7 +19,7 @@ pub(crate) type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
 
 /// Builds the root table of the spec, and records the passwords in `secrets`.
 pub(crate) fn single_server_spec(
-    files: &ServerFiles,
+    files: &ExistingServer,
     target: &Target,
     secrets: &mut ImportedSecrets,
 ) -> (RawTable, Vec<SpannedSyntaxError>) {

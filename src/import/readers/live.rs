@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::{ConfigKind, ServerFiles};
+use crate::import::{ConfigKind, ExistingServer, Loader, Stack};
 use crate::live::{Address, ClusterNode, LiveSettings, NodeState, SentinelState, ServerState, cluster_nodes};
 use crate::model::users::password_hash;
 use crate::servers::catalog::memcached::{self, OptionSyntax};
@@ -14,14 +14,14 @@ use crate::servers::text::conf::write_directive;
 use crate::servers::value::{
     Defaults, Value, option_value_from_stat, option_value_to_stat, parse_config_get,
 };
-use crate::spec::NoFiles;
+use crate::spec::MemoryFiles;
 
-/// Fails if the server's settings could not be read. Source IDs start at `first_source`.
+/// Fails if the server's settings could not be read.
 pub(crate) fn server_files_from_state(
-    first_source: usize,
+    stack: &mut Stack,
     address: &Address,
     state: &NodeState,
-) -> Result<ServerFiles, String> {
+) -> Result<ExistingServer, String> {
     let (kind, identity, text) = match state {
         NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(state)?),
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
@@ -55,21 +55,20 @@ pub(crate) fn server_files_from_state(
         }
         NodeState::Unknown(error) => return Err(error.to_string()),
     };
-    let mut files = ServerFiles::read_with_first_source(
-        first_source,
-        kind,
-        Path::new(&address.to_string()),
-        text,
-        &NoFiles,
-    );
+    let no_files = MemoryFiles::new(&[]);
+    let mut loader = Loader::new(&no_files);
+    loader.sources = std::mem::take(&mut stack.sources);
+    let file = loader.add(Path::new(&address.to_string()), &text);
+    let mut files = ExistingServer::from_file(kind, &file, &mut loader);
+    stack.sources = loader.sources;
     let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
-    files.address = Some(address.host.clone());
+    files.addresses.push(address.host.clone());
     files.live = Some(LiveServerInfo { target: identity.target(), shard });
     Ok(files)
 }
 
 /// What a running server reports besides its settings.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct LiveServerInfo {
     pub target: Target,
     /// `None` outside a cluster.
@@ -77,7 +76,7 @@ pub struct LiveServerInfo {
 }
 
 /// The shard that a cluster node belongs to.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ShardMembership {
     /// The ID of the shard's primary.
     pub primary_id: String,

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::ConfigKind;
-use super::files::sanitize_name;
 use super::groups::{ServerGroup, group_servers, name_from_path};
 use super::instance::ImportedInstance;
 use super::tables::{set_path, single_entry_table, text_node};
 use crate::diagnostic::Span;
+use crate::import::server::sanitize_name;
 use crate::servers::catalog::Modules;
 use crate::spec::TopologyKind;
 use crate::spec::raw::{RawTable, RawValue};

@@ -1,0 +1,155 @@
+//! What every reader gets, and what it returns.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use super::{ExistingServer, InputFormat, readers};
+use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span};
+use crate::spec::{FileReader, MemoryFiles};
+
+/// Servers whose files belong together, such as those of one Compose project.
+#[derive(Debug, Clone, Default)]
+pub struct Stack {
+    pub sources: Sources,
+    pub servers: Vec<ExistingServer>,
+    /// What the readers found wrong, such as invalid YAML.
+    pub diagnostics: Diagnostics,
+}
+
+impl Stack {
+    /// Reads the first of these `(path, text)` pairs. It may refer to the others.
+    pub fn from_memory(files: &[(&str, &str)]) -> Self {
+        let memory = MemoryFiles::new(files);
+        let mut loader = Loader::new(&memory);
+        let servers = files.first().map(|(path, text)| loader.read_input(Path::new(path), text));
+        loader.finish(servers.unwrap_or_default())
+    }
+}
+
+/// The files that inputs may refer to.
+pub(crate) trait RepositoryFiles {
+    /// Fails unless the file looks like `kind`, because diagnostics may quote it.
+    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError>;
+
+    /// The files below a directory, as relative paths. `None` if it is not a readable directory.
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>>;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FileKind {
+    ServerConfig,
+    Script,
+    /// Compose, Kubernetes or Kustomize YAML, a Dockerfile or a unit.
+    Manifest,
+    /// Any text, such as an env file or a password file. It is never printed.
+    Confidential,
+}
+
+/// No message quotes the file.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("it is not in the repository")]
+    NotFound,
+    /// It exists, but does not look like the requested [`FileKind`].
+    #[error("{0}")]
+    WrongKind(String),
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// A file for a reader.
+#[derive(Debug, Clone)]
+pub(crate) struct InputFile {
+    pub path: PathBuf,
+    pub text: MappedText,
+}
+
+impl InputFile {
+    pub(super) fn dir(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+}
+
+/// Loads the files of one [`Stack`], each of them once.
+pub(crate) struct Loader<'a> {
+    pub files: &'a dyn RepositoryFiles,
+    pub sources: Sources,
+    pub diagnostics: Diagnostics,
+    loaded: BTreeMap<PathBuf, MappedText>,
+}
+
+impl<'a> Loader<'a> {
+    pub(crate) fn new(files: &'a dyn RepositoryFiles) -> Self {
+        Loader {
+            files,
+            sources: Sources::default(),
+            diagnostics: Diagnostics::default(),
+            loaded: BTreeMap::new(),
+        }
+    }
+
+    /// The servers in a file of any format.
+    pub(crate) fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
+        let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
+        let input = self.add(path, text);
+        readers::read(format, &[input], self)
+    }
+
+    /// Registers a file that the caller has read.
+    pub(crate) fn add(&mut self, path: &Path, text: &str) -> InputFile {
+        let path = normalize(path);
+        let text = self.loaded.entry(path.clone()).or_insert_with(|| {
+            let id = self.sources.add(path.to_string_lossy(), text);
+            self.sources.mapped(Sources::span(id, 0..text.len()))
+        });
+        InputFile { text: text.clone(), path }
+    }
+
+    /// Reads a file that an input names at `reference`. Confidential text is located there, so that no diagnostic
+    /// points into it.
+    pub(crate) fn load(
+        &mut self,
+        path: &Path,
+        kind: FileKind,
+        reference: Span,
+    ) -> Result<InputFile, ReadError> {
+        let path = normalize(path);
+        if kind == FileKind::Confidential {
+            let text = MappedText::new(self.files.read_as(&path, kind)?, reference, Provenance::Confidential);
+            return Ok(InputFile { path, text });
+        }
+        match self.loaded.get(&path) {
+            Some(text) => Ok(InputFile { text: text.clone(), path }),
+            None => Ok(self.add(&path, &self.files.read_as(&path, kind)?)),
+        }
+    }
+
+    pub(crate) fn finish(self, servers: Vec<ExistingServer>) -> Stack {
+        Stack { sources: self.sources, servers, diagnostics: self.diagnostics }
+    }
+}
+
+/// Removes `.` and `..` without looking at the file system.
+pub(super) fn normalize(path: &Path) -> PathBuf {
+    let mut normalized = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir if normalized.file_name().is_some() || normalized.has_root() => {
+                normalized.pop();
+            }
+            _ => normalized.push(component),
+        }
+    }
+    normalized
+}
+
+impl RepositoryFiles for MemoryFiles {
+    fn read_as(&self, path: &Path, _: FileKind) -> Result<String, ReadError> {
+        self.read(path).map_err(|_| ReadError::NotFound)
+    }
+
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
+        self.list(dir).ok().filter(|_| self.read(dir).is_err())
+    }
+}

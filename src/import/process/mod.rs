@@ -1,0 +1,58 @@
+//! Follows a container or unit from its command, through entrypoints and shell scripts, to the servers that it starts.
+//! Nothing is executed: what cannot be worked out from the text becomes an [`Unknown`].
+
+mod container;
+mod filesystem;
+pub(super) mod shell;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+#[allow(unused_imports)]
+pub(super) use container::{Container, ExecProbe};
+#[allow(unused_imports)]
+pub(super) use filesystem::{FileEntry, FileSystem, LookupError};
+
+use super::Unknown;
+use crate::diagnostic::{MappedText, Span};
+
+/// A command and everything that it can see.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Process {
+    pub args: Vec<MappedText>,
+    pub env: Environment,
+    pub files: FileSystem,
+    pub working_dir: PathBuf,
+    /// What could not be followed on the way here.
+    pub unknowns: Vec<Unknown>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Environment {
+    variables: BTreeMap<String, Variable>,
+    /// An `env_file` or `envFrom` that could not be read. Any variable that looks unset may be set there.
+    pub unread_source: Option<Span>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Variable {
+    pub value: MappedText,
+    /// Its name in the container's own list. `None` if it comes from a script, the image or a shared file.
+    pub declared_at: Option<Span>,
+    pub is_used: bool,
+}
+
+impl Environment {
+    pub(super) fn set(&mut self, name: &str, value: MappedText, declared_at: Option<Span>) {
+        self.variables.insert(name.to_owned(), Variable { value, declared_at, is_used: false });
+    }
+
+    /// Looks up a variable and marks it as used. `None` means that it is certainly unset.
+    pub(super) fn read(&mut self, name: &str) -> Option<MappedText> {
+        let Some(variable) = self.variables.get_mut(name) else {
+            return self.unread_source.map(|span| MappedText::unknown(name, span));
+        };
+        variable.is_used = true;
+        Some(variable.value.clone())
+    }
+}
