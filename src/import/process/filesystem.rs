@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::diagnostic::{MappedText, Span, Spanned};
 use crate::import::loader::normalize;
-use crate::import::{FileKind, Loader, ReadError};
+use crate::import::{FileKind, Loader, ReadError, Unknown};
 
 /// The entry with the longest matching path applies. Paths without an entry belong to the image.
 #[derive(Debug, Clone, Default)]
@@ -18,6 +18,8 @@ pub(crate) enum FileEntry {
     /// A file or directory in the repository.
     Repository(PathBuf),
     File(MappedText),
+    /// A file that a script changes: the lines that are known, and what else may differ.
+    Edited(MappedText, Vec<Unknown>),
     /// A directory that has only the entries below it. A data volume counts as one: we check the first start.
     Directory,
     /// A file or directory that we cannot see. The text completes "cannot read PATH: …".
@@ -60,7 +62,9 @@ impl FileSystem {
                 let below = path.strip_prefix(ancestor).unwrap_or(&path);
                 Ok(Spanned::new(FileEntry::Repository(normalize(&root.join(below))), entry.span))
             }
-            FileEntry::File(_) | FileEntry::Directory if *ancestor != path => Err(LookupError::Missing),
+            FileEntry::File(_) | FileEntry::Edited(..) | FileEntry::Directory if *ancestor != path => {
+                Err(LookupError::Missing)
+            }
             _ => Ok(entry.clone()),
         }
     }
@@ -73,12 +77,20 @@ impl FileSystem {
     ) -> Result<MappedText, LookupError> {
         let Spanned { value: entry, span } = self.lookup(path)?;
         let text = match entry {
-            FileEntry::File(text) => Ok(text),
+            FileEntry::File(text) | FileEntry::Edited(text, _) => Ok(text),
             FileEntry::Repository(path) => loader.load(&path, kind, span).map(|file| file.text),
             FileEntry::Directory => Err(ReadError::Unavailable("it is a directory".to_owned())),
             FileEntry::Unknown(reason) => Err(ReadError::Unavailable(reason)),
         };
         text.map_err(|error| LookupError::Unreadable(error, span))
+    }
+
+    /// How a file may differ from the text that [`read`](Self::read) returns.
+    pub(crate) fn unknown_edit(&self, path: &Path) -> Vec<Unknown> {
+        match self.lookup(path) {
+            Ok(Spanned { value: FileEntry::Edited(_, unknowns), .. }) => unknowns,
+            _ => Vec::new(),
+        }
     }
 
     /// Expands `*`, `?` and `[…]` in the last component, sorted like glob(3). Other paths are returned as they are.

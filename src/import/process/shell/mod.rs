@@ -2,7 +2,7 @@
 
 use super::Process;
 use crate::diagnostic::{MappedText, Span};
-use crate::import::Loader;
+use crate::import::{Loader, Unknown};
 
 /// A call of a program that the caller asked for.
 #[derive(Debug, Clone)]
@@ -18,6 +18,10 @@ pub(crate) struct Invocation {
 #[derive(Debug, Clone)]
 pub(crate) struct Trace {
     pub invocations: Vec<Invocation>,
+    /// The scripts and programs that got control and could not be read. Each may start a target.
+    pub unfollowed: Vec<Unknown>,
+    /// What `redis-cli` changes on a local server. The invocations' `unknowns` include these.
+    pub remote_changes: Vec<Unknown>,
     /// The state at exit. Its `unknowns` include every script that could not be read.
     pub(in crate::import) end: Process,
 }
@@ -32,7 +36,12 @@ pub(in crate::import) fn trace(
     let called = process.args.first().is_some_and(|program| is_target(program));
     let invocation =
         called.then(|| Invocation { process: process.clone(), is_last_command: true, shell_parent: None });
-    Trace { invocations: invocation.into_iter().collect(), end: process }
+    Trace {
+        invocations: invocation.into_iter().collect(),
+        unfollowed: Vec::new(),
+        remote_changes: Vec::new(),
+        end: process,
+    }
 }
 
 /// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a
