@@ -1,26 +1,32 @@
 //! The page of a rule, `docs/rules/NAME.md`. It is written by hand and is the only documentation of the rule. Its
-//! last `toml` block is a spec with the finding, its last `diff` block the fix.
+//! last `toml` block is a spec with the finding, its last `diff` block the fix. A rule for existing servers has a
+//! `yaml`, `ini` or `conf` block instead of the spec.
 
 use crate::diagnostic::Rule;
 
-/// A spec on a rule's page.
+/// The files on a rule's page.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Example {
-    /// The spec, which is called `shop.toml`.
+    /// The spec, which is called `shop.toml`. Empty if the example is about existing servers.
     pub spec: String,
     /// Other files: path and text.
     pub layers: Vec<(String, String)>,
 }
 
 impl Rule {
-    /// A spec that has exactly this finding.
+    /// Files that have exactly this finding.
     pub fn failing_example(&self) -> Example {
-        Example::read(self.last_code_block("toml"))
+        Example::read(self.example_block())
     }
 
-    /// The same spec after the fix.
+    /// The same files after the fix.
     pub fn passing_example(&self) -> Example {
-        Example::read(&apply_diff(self.last_code_block("toml"), self.last_code_block("diff")))
+        Example::read(&apply_diff(self.example_block(), self.last_code_block("diff")))
+    }
+
+    fn example_block(&self) -> &'static str {
+        let blocks = ["toml", "yaml", "ini", "conf"].map(|language| self.last_code_block(language));
+        blocks.into_iter().find(|block| !block.is_empty()).unwrap_or_default()
     }
 
     fn last_code_block(&self, language: &str) -> &'static str {
@@ -36,12 +42,12 @@ impl Example {
         let mut spec = String::new();
         let mut layers: Vec<(String, String)> = Vec::new();
         for line in block.split_inclusive('\n') {
-            let path =
-                line.trim_end().strip_prefix("# ").filter(|path| path.contains('.') && !path.contains(' '));
+            let is_path = |text: &&str| (text.contains('.') || *text == "Dockerfile") && !text.contains(' ');
+            let path = line.trim_end().strip_prefix("# ").filter(is_path);
             let text = layers.last_mut().map_or(&mut spec, |(_, text)| text);
             match path {
                 // The spec comes first and already has a name.
-                Some(_) if text.is_empty() => {}
+                Some("shop.toml") => {}
                 Some(path) => {
                     // Skip the empty line between two files.
                     text.truncate(text.trim_end().len() + 1);

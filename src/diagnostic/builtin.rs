@@ -64,6 +64,10 @@ declare_rule! {
     "missing-key", group: Language, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
+    PARTLY_CHECKED,
+    "partly-checked", group: Language, level: Warning, enabled: ByDefault, needs: Settings
+}
+declare_rule! {
     PORT_CLASH,
     "port-clash", group: Topology, level: Error, enabled: Always, needs: Topology
 }

@@ -1,8 +1,10 @@
-//! Compiles specs held in memory, such as the examples on rule pages.
+//! Compiles specs and checks servers whose files are in memory, such as the examples on rule pages.
 
 use std::path::Path;
 
 use crate::check::Example;
+use crate::import::{InputFormat, Loader};
+use crate::pipeline::existing::check_stack;
 use crate::pipeline::{Compiled, compile};
 use crate::spec::{Date, MemoryFiles};
 
@@ -20,9 +22,19 @@ pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
     compiled
 }
 
+/// Checks existing servers. The first file is the input; if it is a server's own file, all files are.
+pub fn check_example(files: &[(&str, &str)]) -> Compiled {
+    let format = files.first().and_then(|(path, text)| InputFormat::detect(Path::new(path), text));
+    let inputs = files.iter().take(if format == Some(InputFormat::Conf) { files.len() } else { 1 });
+    let memory = MemoryFiles::new(files);
+    let mut loader = Loader::new(&memory);
+    let servers = inputs.flat_map(|(path, text)| loader.read_input(Path::new(path), text)).collect();
+    check_stack(&loader.finish(servers), None, EXAMPLE_DAY)
+}
+
 impl Example {
     pub fn compile(&self) -> Compiled {
         let layers: Vec<_> = self.layers.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
-        compile_example(&self.spec, &layers)
+        if self.spec.is_empty() { check_example(&layers) } else { compile_example(&self.spec, &layers) }
     }
 }

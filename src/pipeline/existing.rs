@@ -1,7 +1,7 @@
 //! Checks a redis.conf, sentinel.conf, ACL file or memcached configuration. The file is converted to a spec in memory,
 //! and the rules that only need settings run on that.
 
-use super::{Compiled, compile_layers};
+use super::Compiled;
 use crate::check::conf::{LineError, LineVerdict, ServerMode, validate_conf};
 use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, SourceId, Sources, Span, Syntax, builtin};
 use crate::import::{self, ConfigKind, ExistingServer, ImportedSecrets, Stack};
@@ -125,7 +125,15 @@ pub(super) fn compile_for_release(
         is_imported: true,
         ..Layers::default()
     };
-    let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
+    let mut diagnostics = Diagnostics::default();
+    let spec = crate::spec::decode(&layers, &mut diagnostics);
+    let mut model = spec.map(|spec| crate::model::lower(&spec, &layers, &mut diagnostics));
+    if let Some(model) = &mut model {
+        model.runtime.clone_from(&files.runtime);
+        diagnostics.append(crate::check::check(model));
+        crate::check::apply_lints(model, today, &mut diagnostics);
+    }
+    let mut compiled = Compiled { sources: layers.sources, diagnostics, model, ..Compiled::default() };
     compiled.servers.push(CheckedServer {
         name: files.declaration.as_ref().map(|name| name.to_string_lossy().into_owned()),
         kind: files.kind,
@@ -156,7 +164,7 @@ pub(super) fn compile_for_release(
     }
     compiled.diagnostics.extend(files.unknowns.iter().map(|import::Unknown { span, reason, .. }| {
         let title = format!("only partly checked: {reason}");
-        Diagnostic::new(crate::check::rules::unseen_include::RULE, *span, title)
+        Diagnostic::new(builtin::PARTLY_CHECKED, *span, title)
     }));
     compiled.diagnostics.sort();
     compiled
@@ -221,7 +229,10 @@ fn restrict_to_file(
     sources: &Sources,
     files: &ExistingServer,
 ) -> Option<Diagnostic> {
-    if diagnostic.rule.needs != Needs::Settings {
+    let knows_runtime =
+        files.runtime.is_some() || diagnostic.rule == crate::check::rules::exposed_version::RULE;
+    if diagnostic.rule.needs != Needs::Settings && !(diagnostic.rule.needs == Needs::Runtime && knows_runtime)
+    {
         return None;
     }
     // The model cannot tell `user` lines, which leave the default user alone, from an ACL file, which replaces it.
@@ -236,9 +247,8 @@ fn restrict_to_file(
     let is_in_file = |span: Span| span.start < span.end;
     diagnostic.related.retain(|related| is_in_file(related.span));
     if !diagnostic.span().is_some_and(is_in_file) {
-        diagnostic.location = Location::Named(sources.get(files.start_span().source).name.clone());
+        diagnostic.location = Location::Span(files.declaration.span);
         diagnostic.label = None;
     }
-    diagnostic.fix = None;
     Some(diagnostic)
 }

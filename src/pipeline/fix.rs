@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn safe_fixes_resolve_their_examples() {
         let mut seen = 0;
-        for rule in Rule::offline() {
+        for rule in Rule::offline().filter(|rule| !rule.failing_example().spec.is_empty()) {
             let example = rule.failing_example();
             let mut files = example_files(&example);
             let has_safe_fix = example.compile().diagnostics.iter().any(|diagnostic| {
@@ -381,7 +381,7 @@ mod tests {
 
     #[test]
     fn passing_examples_do_not_change() {
-        for rule in Rule::offline() {
+        for rule in Rule::offline().filter(|rule| !rule.failing_example().spec.is_empty()) {
             assert!(run(&["shop.toml"], &mut example_files(&rule.passing_example())).files.is_empty());
         }
     }

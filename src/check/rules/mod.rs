@@ -131,7 +131,7 @@ mod unreachable_bind;
 mod unrepresentable;
 mod unsafe_write_behind;
 mod unsaved_primary;
-pub(crate) mod unseen_include;
+mod unseen_include;
 pub(crate) mod unused_lint_level;
 mod watchdog_left_on;
 mod weak_tls;

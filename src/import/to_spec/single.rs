@@ -29,7 +29,7 @@ pub(crate) fn single_server_spec(
         |text: &str| RawValue::List(vec![RawNode { value: RawValue::Text(text.to_owned()), span: start }]);
     let named = |name: &str, table: RawTable| {
         let mut named = RawTable::default();
-        named.set(name, RawValue::Table(table), start);
+        named.set(name, RawValue::Table(table), files.declaration.span);
         RawValue::Table(named)
     };
     let mut errors = Vec::new();
@@ -44,7 +44,11 @@ pub(crate) fn single_server_spec(
     };
     host(HOST, HOST, start);
     let mut record = RawTable::default();
-    record.set("version", text(&target.versions.to_string()), start);
+    record.set(
+        "version",
+        text(&target.versions.to_string()),
+        files.release.map_or(start, |release| release.span),
+    );
     record.set("hosts", list(HOST), start);
     if target.build.modules != Modules::NONE {
         let mut build = RawTable::default();

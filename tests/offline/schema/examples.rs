@@ -43,7 +43,7 @@ fn every_layer_satisfies_the_schema() {
 #[test]
 fn every_passing_example_of_a_rule_satisfies_the_schema() {
     let schema = Schema::new();
-    for rule in Rule::offline() {
+    for rule in Rule::offline().filter(|rule| !rule.failing_example().spec.is_empty()) {
         let example = rule.passing_example();
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
         // An example's files can include templates, to which the schema does not apply.
