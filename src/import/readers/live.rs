@@ -78,6 +78,8 @@ pub struct LiveServerInfo {
 /// The shard that a cluster node belongs to.
 #[derive(Debug, Clone)]
 pub struct ShardMembership {
+    /// The lowest node ID in the cluster, which tells clusters apart.
+    pub cluster_id: String,
     /// The ID of the shard's primary.
     pub primary_id: String,
     /// The slots, if this is the primary.
@@ -92,7 +94,8 @@ fn shard_membership(state: &ServerState) -> Option<ShardMembership> {
         (first, last) => format!("{first}-{last}"),
     });
     let slots = myself.primary_id.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
-    Some(ShardMembership { primary_id: myself.shard_primary_id().to_owned(), slots })
+    let cluster_id = nodes.iter().map(|node| &node.id).min()?.clone();
+    Some(ShardMembership { cluster_id, primary_id: myself.shard_primary_id().to_owned(), slots })
 }
 
 fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::ConfigKind;
-use super::groups::{ServerGroup, group_servers, name_from_path};
+use super::groups::{ServerGroup, group_servers};
 use super::instance::ImportedInstance;
+use super::names::name_from_path;
 use super::tables::{set_path, single_entry_table, text_node};
 use crate::diagnostic::Span;
 use crate::import::server::sanitize_name;

@@ -1,10 +1,13 @@
-//! Groups imported servers into deployments.
+//! Groups imported servers into deployments and sentinel sets.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
-use super::instance::{ImportedInstance, same_host};
-use super::{ConfigKind, ExistingServer};
+use super::ConfigKind;
+use super::addresses::{find_server, is_address, is_loopback};
+use super::instance::ImportedInstance;
+use super::names::{common_name, deployment_name, unique_name};
+use crate::import::server::sanitize_name;
+use crate::model::runtime::Platform;
 use crate::spec::TopologyKind;
 
 /// Servers that become one deployment.
@@ -18,121 +21,208 @@ pub(super) struct ServerGroup {
     pub(super) unimported_primary: Option<(String, u16)>,
     /// Its master name in Sentinel.
     pub(super) master_name: Option<String>,
+    /// Indexes of the sentinels that monitor it.
+    pub(super) sentinels: Vec<usize>,
+    /// Whether the roles are decided at run time, so that the first pod was taken as the primary.
+    pub(super) is_primary_assumed: bool,
 }
 
 /// The smallest cluster that `redis-cli --cluster create` accepts.
 const MIN_SHARDS: usize = 3;
 
-/// One group for all cluster nodes, one for each primary with its replicas, and one for each standalone server.
-pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
-    let is_server =
-        |instance: &ImportedInstance<'_>| matches!(instance.files.kind, ConfigKind::Server | ConfigKind::Acl);
-    let servers = || (0..instances.len()).filter(|index| is_server(&instances[*index]));
-    let mut groups = Vec::new();
-    let mut cluster: Vec<usize> = servers().filter(|index| instances[*index].in_cluster).collect();
-    if cluster.len() < MIN_SHARDS {
-        cluster.clear();
-    }
-    if !cluster.is_empty() {
-        let name = "cluster".to_owned();
-        groups.push(ServerGroup {
+/// The start of a replication chain.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Primary {
+    Imported(usize),
+    Unimported(String, u16),
+}
+
+impl ServerGroup {
+    fn new(name: String, members: Vec<usize>, topology: TopologyKind) -> Self {
+        ServerGroup {
             name,
-            members: cluster.clone(),
-            topology: TopologyKind::Cluster,
+            members,
+            topology,
             unimported_primary: None,
             master_name: None,
-        });
-    }
-    // Walks up a replication chain. `Err` holds the address of a primary whose file was not imported.
-    let root_primary = |index: usize| {
-        let mut index = index;
-        for _ in 0..instances.len() {
-            let Some((host, port)) = &instances[index].replica_of else { return Ok(index) };
-            let Some(next) =
-                servers().find(|other| *other != index && instances[*other].has_address(host, *port))
-            else {
-                return Err((host.clone(), *port));
-            };
-            index = next;
-        }
-        Ok(index)
-    };
-    let mut by_primary: BTreeMap<Result<usize, (String, u16)>, Vec<usize>> = BTreeMap::new();
-    for index in servers().filter(|index| !cluster.contains(index)) {
-        by_primary.entry(root_primary(index)).or_default().push(index);
-    }
-    for (primary, mut members) in by_primary {
-        members.sort_by_key(|index| (Ok(*index) != primary, *index));
-        let (host, port) = match &primary {
-            Ok(index) => (instances[*index].address.clone().unwrap_or_default(), instances[*index].port),
-            Err(primary) => primary.clone(),
-        };
-        let monitored_primaries = instances.iter().flat_map(|instance| &instance.monitored);
-        let master_name = monitored_primaries
-            .filter(|(_, monitored)| {
-                monitored.primary.as_ref().is_some_and(|(address, monitored_port)| {
-                    *monitored_port == port && (host.is_empty() || same_host(&address.value, &host))
-                })
-            })
-            .map(|(name, _)| name.clone())
-            .next();
-        let topology = match (&master_name, members.len() > 1 || primary.is_err()) {
-            (Some(_), _) => TopologyKind::Sentinel,
-            (None, true) => TopologyKind::Replicated,
-            (None, false) => TopologyKind::Standalone,
-        };
-        let name = master_name.clone().unwrap_or_else(|| name_from_path(instances[members[0]].files, "main"));
-        groups.push(ServerGroup { name, members, topology, unimported_primary: primary.err(), master_name });
-    }
-    // Monitored primaries for which no server file was imported.
-    for (name, monitored) in instances.iter().flat_map(|instance| &instance.monitored) {
-        let has_group = groups.iter().any(|group| group.master_name.as_ref() == Some(name));
-        if let Some((address, port)) = monitored.primary.as_ref().filter(|_| !has_group) {
-            groups.push(ServerGroup {
-                name: name.clone(),
-                members: Vec::new(),
-                topology: TopologyKind::Sentinel,
-                unimported_primary: Some((address.value.clone(), *port)),
-                master_name: Some(name.clone()),
-            });
+            sentinels: Vec::new(),
+            is_primary_assumed: false,
         }
     }
-    // Deployments need different names.
+}
+
+/// One group for each cluster, for each primary with its replicas, and for the copies of each standalone server.
+pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
+    let mut groups = clusters(instances);
+    let clustered: BTreeSet<usize> = groups.iter().flat_map(|group| group.members.clone()).collect();
+    let upstreams: Vec<_> = instances.iter().map(|instance| upstream(instances, instance)).collect();
+    let mut by_primary: BTreeMap<Primary, Vec<usize>> = BTreeMap::new();
+    for (index, instance) in instances.iter().enumerate() {
+        if instance.is_data_server() && !clustered.contains(&index) {
+            by_primary.entry(root_primary(&upstreams, index)).or_default().push(index);
+        }
+    }
+    groups.extend(by_primary.into_iter().map(|(root, members)| replication_group(instances, root, members)));
+    add_monitors(instances, &mut groups);
+    groups.dedup_by(|next, first| {
+        let is_copy = [first.topology, next.topology] == [TopologyKind::Standalone; 2]
+            && instances[next.members[0]].is_copy_of(&instances[first.members[0]]);
+        if is_copy {
+            first.members.append(&mut next.members);
+        }
+        is_copy
+    });
     let mut taken = BTreeSet::new();
     for group in &mut groups {
-        let base = group.name.clone();
-        let mut names = std::iter::once(base.clone()).chain((2..).map(|number| format!("{base}-{number}")));
-        group.name = names.find(|name| taken.insert(name.clone())).unwrap_or(base);
+        group.name = unique_name(&group.name, |name| taken.contains(name));
+        taken.insert(group.name.clone());
     }
     groups
 }
 
-/// Derives a name from the file name or else its directory, ignoring numbers and generic words.
-pub(super) fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
-    const GENERIC_WORDS: [&str; 14] = [
-        "redis",
-        "valkey",
-        "memcached",
-        "sentinel",
-        "server",
-        "conf",
-        "config",
-        "etc",
-        "default",
-        "local",
-        "node",
-        "cluster",
-        "master",
-        "slave",
-    ];
-    let path = files.path();
-    let parts = [path.file_stem(), path.parent().and_then(Path::file_name)];
-    let words = parts.into_iter().flatten().map(|part| {
-        let part = part.to_string_lossy().to_ascii_lowercase();
-        let words = part.split(|c: char| !c.is_ascii_alphanumeric());
-        let specific = words
-            .filter(|word| !GENERIC_WORDS.contains(word) && !word.bytes().all(|byte| byte.is_ascii_digit()));
-        specific.collect::<Vec<_>>().join("-")
+/// The indexes of the sentinels of each set. Sentinels that monitor the same group are in the same set.
+pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[ServerGroup]) -> Vec<Vec<usize>> {
+    let mut sets: Vec<BTreeSet<usize>> = Vec::new();
+    for group in groups.iter().filter(|group| !group.sentinels.is_empty()) {
+        let overlapping = sets.extract_if(.., |set| group.sentinels.iter().any(|index| set.contains(index)));
+        let merged = overlapping.flatten().chain(group.sentinels.iter().copied()).collect();
+        sets.push(merged);
+    }
+    let is_idle = |index: &usize| {
+        instances[*index].files.kind == ConfigKind::Sentinel && !sets.iter().any(|set| set.contains(index))
+    };
+    let idle = (0..instances.len()).filter(is_idle).collect();
+    sets.push(idle);
+    sets.into_iter().filter(|set| !set.is_empty()).map(Vec::from_iter).collect()
+}
+
+/// Configuration does not say which cluster a node joins, so containers are grouped by their names.
+fn clusters(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
+    let mut by_name: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (index, node) in instances.iter().enumerate().filter(|(_, node)| node.in_cluster) {
+        let id = node.files.live.as_ref().and_then(|live| Some(&live.shard.as_ref()?.cluster_id));
+        by_name.entry((common_name(node, "cluster"), id)).or_default().push(index);
+    }
+    let cluster = |name, members| ServerGroup::new(name, members, TopologyKind::Cluster);
+    let (mut clusters, mut others) = (Vec::new(), Vec::new());
+    for ((name, id), members) in by_name {
+        if members.len() >= MIN_SHARDS {
+            clusters.push(cluster(name, members));
+        } else if id.is_none() {
+            others.extend(members);
+        }
+    }
+    if others.len() >= MIN_SHARDS {
+        clusters.push(cluster("cluster".to_owned(), others));
+    } else if let [only] = clusters.as_mut_slice() {
+        only.members.extend(others);
+    }
+    clusters
+}
+
+/// The server that `server` replicates from.
+fn upstream(instances: &[ImportedInstance<'_>], server: &ImportedInstance<'_>) -> Option<Primary> {
+    let imported = declared_upstream(instances, server).or_else(|| {
+        find_in_pod(instances, server, ConfigKind::Sentinel)?;
+        instances.iter().position(|first| first.is_copy_of(server))
     });
-    words.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| fallback.to_owned())
+    let unimported = || server.replica_of.clone().map(|(host, port)| Primary::Unimported(host, port));
+    imported.map(Primary::Imported).or_else(unimported)
+}
+
+fn declared_upstream(instances: &[ImportedInstance<'_>], server: &ImportedInstance<'_>) -> Option<usize> {
+    let (host, port) = server.replica_of.as_ref()?;
+    find_server(instances, server, host, *port)
+        .filter(|found| !std::ptr::eq(&raw const instances[*found], server))
+}
+
+fn find_in_pod(
+    instances: &[ImportedInstance<'_>],
+    pod: &ImportedInstance<'_>,
+    kind: ConfigKind,
+) -> Option<usize> {
+    pod.platform().filter(|platform| *platform == Platform::Kubernetes)?;
+    instances.iter().position(|other| other.files.kind == kind && pod.shares_loopback_with(other))
+}
+
+fn root_primary(upstreams: &[Option<Primary>], mut index: usize) -> Primary {
+    // The limit ends cycles.
+    for _ in upstreams {
+        match &upstreams[index] {
+            Some(Primary::Imported(next)) => index = *next,
+            Some(unimported) => return unimported.clone(),
+            None => break,
+        }
+    }
+    Primary::Imported(index)
+}
+
+fn replication_group(
+    instances: &[ImportedInstance<'_>],
+    primary: Primary,
+    mut members: Vec<usize>,
+) -> ServerGroup {
+    members.sort_by_key(|index| Primary::Imported(*index) != primary);
+    let name = deployment_name(&instances[members[0]], "main");
+    let mut group = ServerGroup::new(name, members, TopologyKind::Replicated);
+    match primary {
+        Primary::Unimported(host, port) => group.unimported_primary = Some((host, port)),
+        Primary::Imported(_) if group.members.len() == 1 => group.topology = TopologyKind::Standalone,
+        Primary::Imported(_) => {
+            let is_undeclared = |index: &usize| declared_upstream(instances, &instances[*index]).is_none();
+            group.is_primary_assumed = group.members[1..].iter().any(is_undeclared);
+        }
+    }
+    group
+}
+
+/// Assigns each sentinel to the groups that it monitors. A primary without a file gets a group without members.
+fn add_monitors(instances: &[ImportedInstance<'_>], groups: &mut Vec<ServerGroup>) {
+    for (index, sentinel) in instances.iter().enumerate() {
+        for (name, monitored) in &sentinel.monitored {
+            let address = monitored.primary.as_ref().map(|(host, port)| (host.value.clone(), *port));
+            let position = match monitored_group(instances, groups, sentinel, name, address.as_ref()) {
+                Some(position) => position,
+                None if address.is_none() => continue,
+                None => {
+                    let empty = ServerGroup::new(String::new(), Vec::new(), TopologyKind::Sentinel);
+                    groups.push(ServerGroup { unimported_primary: address, ..empty });
+                    groups.len() - 1
+                }
+            };
+            let group = &mut groups[position];
+            if group.topology != TopologyKind::Cluster
+                && group.master_name.get_or_insert(name.clone()) == name
+            {
+                (group.name, group.topology) = (sanitize_name(name), TopologyKind::Sentinel);
+                group.sentinels.push(index);
+            }
+        }
+    }
+}
+
+fn monitored_group(
+    instances: &[ImportedInstance<'_>],
+    groups: &[ServerGroup],
+    sentinel: &ImportedInstance<'_>,
+    name: &str,
+    address: Option<&(String, u16)>,
+) -> Option<usize> {
+    let server = address.and_then(|(host, port)| find_server(instances, sentinel, host, *port));
+    let only_neighbor =
+        || find_in_pod(instances, sentinel, ConfigKind::Server).filter(|_| sentinel.monitored.len() == 1);
+    if let Some(server) = server.or_else(only_neighbor) {
+        return groups.iter().position(|group| group.members.contains(&server));
+    }
+    let (host, port) = address?;
+    let may_be_monitored = |group: &ServerGroup| match &group.master_name {
+        Some(other) if other != name => false,
+        Some(_) if is_loopback(host) || !is_address(host) => true,
+        // A file that does not state its address may be on any host.
+        _ => group.members.first().map(|index| &instances[*index]).is_some_and(|primary| {
+            group.unimported_primary.is_none() && primary.address.is_none() && primary.port == *port
+        }),
+    };
+    let same_primary = groups.iter().position(|group| group.unimported_primary.as_ref() == address);
+    same_primary.or_else(|| groups.iter().position(may_be_monitored))
 }

@@ -9,6 +9,7 @@ use super::server::{ServerTables, read_server};
 use super::tables::as_text;
 use super::{ConfigKind, ExistingServer, memcached};
 use crate::diagnostic::Span;
+use crate::model::runtime::Platform;
 use crate::servers::catalog::Target;
 use crate::spec::raw::{RawTable, RawValue};
 
@@ -44,6 +45,9 @@ pub(crate) const LAYOUT_DIRECTIVES: [&str; 13] = [
     "aclfile",
 ];
 
+const ANNOUNCE_SETTINGS: [&str; 4] =
+    ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
+
 impl<'f> ImportedInstance<'f> {
     pub(crate) fn read(files: &'f ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
         let lines: Vec<_> = files.lines().collect();
@@ -67,8 +71,6 @@ impl<'f> ImportedInstance<'f> {
                 .find(is_routable)
                 .map(str::to_owned)
         });
-        let announce_settings =
-            ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
         let replica_of = text(&["replicaof", "slaveof"]).and_then(|primary| {
             let (host, port) = primary.split_once(' ')?;
             Some((host.to_owned(), port.trim().parse().ok()?))
@@ -88,7 +90,7 @@ impl<'f> ImportedInstance<'f> {
             address: files
                 .address()
                 .map(str::to_owned)
-                .or_else(|| text(&announce_settings))
+                .or_else(|| text(&ANNOUNCE_SETTINGS))
                 .filter(|address| !address.is_empty())
                 .or(bind_address),
             port: port.unwrap_or(default_port),
@@ -142,21 +144,36 @@ impl<'f> ImportedInstance<'f> {
         complete.then_some(tls)
     }
 
-    pub(super) fn has_address(&self, host: &str, port: u16) -> bool {
-        let is_same_host = match &self.address {
-            Some(address) => same_host(address, host),
-            None => {
-                let mut parts = self.files.path().ancestors();
-                same_host("127.0.0.1", host)
-                    || parts.any(|part| part.file_name().is_some_and(|name| name == host))
-            }
-        };
-        is_same_host && self.port == port
+    /// The value under the first of these names that is set.
+    pub(crate) fn text_setting(&self, names: &[&str]) -> Option<String> {
+        names.iter().find_map(|name| as_text(&self.config.get(name)?.value))
     }
-}
 
-/// Whether two names or addresses mean the same host.
-pub(super) fn same_host(a: &str, b: &str) -> bool {
-    let local = |address: &str| matches!(address, "127.0.0.1" | "localhost" | "::1");
-    a == b || (local(a) && local(b))
+    pub(super) fn port_setting(&self, names: &[&str]) -> Option<u16> {
+        self.text_setting(names)?.parse().ok()
+    }
+
+    pub(super) fn announced_address(&self) -> Option<String> {
+        self.text_setting(&ANNOUNCE_SETTINGS)
+    }
+
+    /// Whether it is a Redis or Valkey server, rather than a sentinel or memcached.
+    pub(super) fn is_data_server(&self) -> bool {
+        matches!(self.files.kind, ConfigKind::Server | ConfigKind::Acl)
+    }
+
+    pub(super) fn platform(&self) -> Option<Platform> {
+        self.files.runtime.as_ref().map(|runtime| runtime.platform)
+    }
+
+    pub(super) fn is_container(&self) -> bool {
+        matches!(self.platform(), Some(Platform::Docker | Platform::Kubernetes))
+    }
+
+    /// Whether both are pods or containers from one template.
+    pub(super) fn is_copy_of(&self, other: &ImportedInstance<'_>) -> bool {
+        self.is_container()
+            && (self.files.kind, self.port) == (other.files.kind, other.port)
+            && self.files.declaration == other.files.declaration
+    }
 }

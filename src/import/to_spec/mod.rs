@@ -1,9 +1,11 @@
 //! Converts existing servers into the tables of a spec. Nothing here reads files.
 
+mod addresses;
 mod fleet;
 mod groups;
 mod instance;
 mod memcached;
+mod names;
 mod secrets;
 mod sentinel;
 mod server;

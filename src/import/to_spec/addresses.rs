@@ -1,0 +1,90 @@
+//! Finds the server that an address in another server's configuration refers to.
+
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
+use super::instance::ImportedInstance;
+use crate::model::runtime::{NetworkMode, Platform};
+
+/// The name under which a container reaches the published ports of its host.
+const DOCKER_HOST: &str = "host.docker.internal";
+
+/// The index of the Redis or Valkey server that `client` reaches at this address.
+pub(super) fn find_server(
+    instances: &[ImportedInstance<'_>],
+    client: &ImportedInstance<'_>,
+    host: &str,
+    port: u16,
+) -> Option<usize> {
+    let servers = instances.iter().enumerate().filter(|(_, server)| server.is_data_server());
+    let matches = servers.filter_map(|(index, server)| {
+        // A Service can select a primary and its replicas.
+        Some((Reverse(server.match_length(client, host, port)?), server.replica_of.is_some(), index))
+    });
+    matches.min().map(|(.., index)| index)
+}
+
+pub(super) fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// False for placeholders and URLs.
+pub(super) fn is_address(host: &str) -> bool {
+    let is_name = host.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    host.parse::<IpAddr>().is_ok() || (is_name && !host.is_empty())
+}
+
+impl ImportedInstance<'_> {
+    /// How much of `host` identifies this server, if the address leads to it.
+    fn match_length(&self, client: &ImportedInstance<'_>, host: &str, port: u16) -> Option<usize> {
+        let listens = self.port == port || self.port_setting(&["tls-port"]) == Some(port);
+        let mut ports = self.files.runtime.iter().flat_map(|runtime| &runtime.ports);
+        let publishes = ports.any(|entry| entry.target == self.port && entry.published == Some(port));
+        let announces = self.port_setting(&["replica-announce-port", "slave-announce-port"]) == Some(port);
+        if is_loopback(host) {
+            let is_exact = self.address.as_deref() == Some(host);
+            let is_reached =
+                (listens && self.shares_loopback_with(client)) || (publishes && !client.has_own_network());
+            return is_reached.then_some(usize::from(is_exact));
+        }
+        if host == DOCKER_HOST && publishes {
+            return Some(0);
+        }
+        if !(listens || publishes || announces) {
+            return None;
+        }
+        let host = host.trim_end_matches('.');
+        // Manifests often leave the namespace and the cluster's domain open.
+        let is_qualified = |name: &str| {
+            self.platform() == Some(Platform::Kubernetes)
+                && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
+        };
+        let announced = self.announced_address();
+        let names = self.files.addresses.iter().chain(&self.address).chain(&announced);
+        let is_in_host_dir = self.address.is_none() && self.files.path().iter().any(|part| part == host);
+        let matching = names.filter(|name| name.eq_ignore_ascii_case(host) || is_qualified(name));
+        matching.map(String::len).max().or(is_in_host_dir.then_some(0))
+    }
+
+    /// Whether its loopback interface is not the host's.
+    fn has_own_network(&self) -> bool {
+        let network = self.files.runtime.as_ref().and_then(|runtime| runtime.network);
+        self.is_container() && network.is_none_or(|network| network.value != NetworkMode::Host)
+    }
+
+    pub(super) fn shares_loopback_with(&self, other: &ImportedInstance<'_>) -> bool {
+        let is_same_host = self.address.is_some() && self.address == other.address;
+        let joins = |a: &ImportedInstance<'_>, b: &ImportedInstance<'_>| {
+            let network = a.files.runtime.as_ref().and_then(|runtime| runtime.network);
+            network.is_some_and(|network| network.value == NetworkMode::Shared)
+                && b.address.as_ref().is_some_and(|address| a.files.addresses.contains(address))
+        };
+        if self.platform() == Some(Platform::Kubernetes) {
+            is_same_host
+        } else if self.has_own_network() || other.has_own_network() {
+            is_same_host || joins(self, other) || joins(other, self)
+        } else {
+            is_same_host || self.is_container() || self.address.as_deref().is_none_or(is_loopback)
+        }
+    }
+}
