@@ -144,6 +144,10 @@ declare_rule! {
     "unrepresentable", group: Settings, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
+    UNSET_VARIABLE,
+    "unset-variable", group: Security, level: Warning, enabled: ByDefault, needs: Runtime
+}
+declare_rule! {
     UNSET_WITHOUT_EFFECT,
     "unset-without-effect", group: Language, level: Warning, enabled: ByDefault, needs: Spec
 }

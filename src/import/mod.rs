@@ -20,6 +20,7 @@ pub use format::InputFormat;
 pub use kind::ConfigKind;
 pub use loader::Stack;
 pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles};
+pub(crate) use readers::compose::compose_projects;
 pub(crate) use readers::live::server_files_from_state;
 pub use server::ExistingServer;
 pub(crate) use to_spec::*;

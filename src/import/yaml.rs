@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, Tag};
 
-use crate::diagnostic::{MappedText, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, MappedText, Span, builtin};
 
 /// Limits a document with its aliases expanded, so that readers can walk it.
 const MAX_NODES: usize = 1_000_000;
@@ -56,6 +56,57 @@ impl Yaml {
             builder.handle(&event, &text.slice(position.byte_range().unwrap_or_default()))?;
         }
         Ok(builder.documents)
+    }
+
+    /// Like [`Self::parse`], but an error becomes a diagnostic.
+    pub(super) fn parse_or_report(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec<Yaml> {
+        Self::parse(text).unwrap_or_else(|error| {
+            let (rule, span) = match error {
+                YamlError::Syntax(span) => (builtin::SYNTAX, span),
+                YamlError::TooLarge(span) => (builtin::PARTLY_CHECKED, span),
+            };
+            diagnostics.push(Diagnostic::new(rule, span, format!("cannot check this file: {error}")));
+            Vec::new()
+        })
+    }
+
+    /// Another value with the same span and tag.
+    pub(super) fn with_value(&self, value: YamlValue) -> Yaml {
+        Yaml { value, span: self.span, tag: self.tag.clone() }
+    }
+
+    /// Replaces every scalar except the keys.
+    pub(super) fn try_map_scalars<E>(
+        &self,
+        map: &impl Fn(&MappedText) -> Result<MappedText, E>,
+    ) -> Result<Yaml, E> {
+        let map_entry = |(key, value): &(MappedText, Yaml)| Ok((key.clone(), value.try_map_scalars(map)?));
+        Ok(self.with_value(match &self.value {
+            YamlValue::Null => YamlValue::Null,
+            YamlValue::Scalar(text) => YamlValue::Scalar(map(text)?),
+            YamlValue::Sequence(items) => YamlValue::Sequence(
+                items.iter().map(|item| item.try_map_scalars(map)).collect::<Result<_, E>>()?,
+            ),
+            YamlValue::Mapping(entries) => {
+                YamlValue::Mapping(entries.iter().map(map_entry).collect::<Result<_, E>>()?)
+            }
+        }))
+    }
+
+    /// With aliases expanded.
+    pub(super) fn node_count(&self) -> usize {
+        let children = self.items().iter().chain(self.entries().iter().map(|(_, value)| value));
+        1 + children.map(Yaml::node_count).sum::<usize>()
+    }
+
+    /// The value of `key`, where a scalar is short for a mapping with only this key.
+    pub(super) fn shorthand_for(&self, key: &str) -> &Yaml {
+        if self.text().is_some() { self } else { &self[key] }
+    }
+
+    /// The items of a sequence, or a scalar alone.
+    pub(super) fn one_or_many(&self) -> &[Yaml] {
+        if self.text().is_some() { std::slice::from_ref(self) } else { self.items() }
     }
 
     pub(super) fn is_null(&self) -> bool {

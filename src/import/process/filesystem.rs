@@ -52,6 +52,15 @@ impl FileSystem {
         self.entries.insert(normalize(path), Spanned::new(entry, span));
     }
 
+    /// Like [`insert`](Self::insert), but hides what was below the path.
+    pub(crate) fn mount(&mut self, path: &Path, entry: FileEntry, span: Span) {
+        let hidden: Vec<PathBuf> = self.entries_below(path).map(|(name, _)| path.join(name)).collect();
+        for path in hidden {
+            self.entries.remove(&path);
+        }
+        self.insert(path, entry, span);
+    }
+
     /// What is at a path.
     pub(crate) fn lookup(&self, path: &Path) -> Result<Spanned<FileEntry>, LookupError> {
         let path = normalize(path);

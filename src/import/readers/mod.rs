@@ -1,13 +1,14 @@
 //! One reader for each input format. A reader only knows its format: what an image or a script does is in `process`.
 
 mod ansible;
-mod compose;
+pub(super) mod compose;
 mod conf;
 mod dockerfile;
 mod helm;
 mod kubernetes;
 pub(super) mod live;
 mod systemd;
+mod variables;
 
 use super::loader::InputFile;
 use super::{ExistingServer, InputFormat, Loader};
