@@ -42,8 +42,13 @@ use rule;
 
 /// Runs every rule. The diagnostics have their default levels, and are not sorted.
 pub fn check(model: &Model) -> Diagnostics {
+    check_where(model, |_| true)
+}
+
+/// Like [`check`], with only some of the rules.
+pub(crate) fn check_where(model: &Model, applies: impl Fn(&Rule) -> bool) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    for check in inventory::iter::<Check> {
+    for check in inventory::iter::<Check>().filter(|check| applies(check.rule)) {
         (check.run)(model, &mut diagnostics);
     }
     diagnostics

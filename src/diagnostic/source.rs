@@ -208,8 +208,12 @@ impl Sources {
 
     /// The line on which a span begins.
     pub fn line(&self, span: Span) -> &str {
+        self.slice(self.line_span(span))
+    }
+
+    pub(crate) fn line_span(&self, span: Span) -> Span {
         let source = self.get(span.source);
-        &source.text[source.line_range(source.line_column(span.start).line)]
+        Self::span(span.source, source.line_range(source.line_column(span.start).line))
     }
 
     /// Where a span begins.

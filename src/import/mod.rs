@@ -14,6 +14,7 @@ mod readers;
 mod server;
 mod to_spec;
 mod unknown;
+mod unknown_values;
 mod yaml;
 
 pub use format::InputFormat;

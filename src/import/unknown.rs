@@ -14,7 +14,7 @@ pub struct Unknown {
 }
 
 /// What may differ from what was read. Rules that depend on it stay silent.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UnknownScope {
     /// Any setting or user may be added or overridden. The lines that were read still reach the server.
     AnySetting,

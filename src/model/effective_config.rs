@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::diagnostic::{Owner, Span, Spanned};
 use crate::model::{Deployment, Model, Node, SentinelSet, Setting, SettingValue, Settings, Topology};
-use crate::servers::catalog::{Directive, Target, directive};
+use crate::servers::catalog::{Directive, Target, directive, sentinel};
 use crate::servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 use crate::spec::TlsSpec;
 
@@ -87,8 +87,11 @@ impl<'m> NodeGroup<'m> {
     fn may_have_dropped_settings(&self) -> bool {
         // These belong to the deployment's table, not to `config`.
         const KEYS: [&str; 4] = ["survives", "replicas", "replication", "users"];
-        let misspelled =
-            |name: &String| !KEYS.contains(&name.as_str()) && directive(self.target, name).is_none();
+        let misspelled = |name: &String| {
+            !KEYS.contains(&name.as_str())
+                && directive(self.target, name).is_none()
+                && sentinel::directive(self.target, name).is_none()
+        };
         self.deployment.is_some_and(|deployment| deployment.spec_partially_parsed)
             || self.invalid_settings.iter().any(misspelled)
     }

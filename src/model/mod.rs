@@ -9,6 +9,7 @@ mod explain;
 mod keyspace;
 mod lower;
 mod origin;
+pub(crate) mod peers;
 pub(crate) mod placement;
 #[allow(dead_code)]
 pub mod runtime;

@@ -26,6 +26,8 @@ pub struct Model {
     pub has_spec: bool,
     /// Set if the model is one existing server in a container or unit.
     pub runtime: Option<super::runtime::Runtime>,
+    /// Set if the model is several existing servers.
+    pub peers: super::peers::Peers,
     pub name: String,
     pub hosts: Vec<Host>,
     /// Redis and Valkey deployments.

@@ -67,7 +67,7 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
             "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid",
         ),
         StartupError::ClusterBusPortTooHigh { port, max } => Some(Contradiction {
-            directives: &["port", "tls-port", "cluster-port"],
+            directives: &["port", "tls-port", "cluster-port", "tls-cluster"],
             description: format!(
                 "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
             ),
@@ -85,7 +85,7 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
         StartupError::ClusterWithoutAddress => simple(
             &["bind", "cluster-enabled"],
             "is a cluster node without an address to listen on",
-            "remove `bind`: it follows from the host's address",
+            "remove `bind`, or give it an address",
             "No bind address is configured, but it is required for the Cluster bus.",
         ),
     }

@@ -34,13 +34,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "a failover needs a majority of all sentinels, and with two that is both",
             )
         };
-        diagnostics.push(
-            Diagnostic::new(RULE, sentinel_hosts_span(sentinel_set), title)
+        let diagnostic =
+            Diagnostic::new(RULE, sentinel_hosts_span(sentinel_set), title).note(note).owned_by(name);
+        diagnostics.push(if model.has_spec {
+            diagnostic
                 .help("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help("or write `survives = \"nothing\"` in the deployment if this is intended")
-                .note(note)
-                .owned_by(name),
-        );
+        } else {
+            diagnostic.help("run three sentinels, so that any one may fail")
+        });
     }
 }
 

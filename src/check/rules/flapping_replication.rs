@@ -14,10 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
         let servers = NodeGroup::from_deployment(deployment);
-        if replicates
-            && deployment.all_nodes_resolved
-            && !servers.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"])
-        {
+        if replicates && !servers.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"]) {
             diagnostics.extend(check_servers(&servers));
         }
     }

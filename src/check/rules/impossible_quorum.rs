@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         };
         let sentinels = sentinel_count(sentinel_set);
-        if is_quorum_reachable(monitor, sentinel_set) {
+        if sentinel_set.spec.hosts.is_none() || is_quorum_reachable(monitor, sentinel_set) {
             continue;
         }
         let (name, quorum) = (&deployment.name.value, monitor.quorum.value);
@@ -25,9 +25,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             Diagnostic::new(RULE, monitor.quorum.span, title)
                 .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
         } else {
+            let subject =
+                if model.has_spec { format!("`{}`", sentinel_set.name.value) } else { "it".to_owned() };
             let title = format!(
-                "{quorum} sentinels must agree that the primary of `{name}` is down, but `{}` only has {sentinels}",
-                sentinel_set.name.value
+                "{quorum} sentinels must agree that the primary of `{name}` is down, but {subject} only has {sentinels}"
             );
             let hosts = sentinel_set.spec.hosts.as_ref().map_or(sentinel_set.name.span, |hosts| hosts.span);
             Diagnostic::new(RULE, monitor.quorum.span, title)

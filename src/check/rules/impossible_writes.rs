@@ -45,7 +45,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         let help = match replica_count {
             0 => "remove it".to_owned(),
             1 => "add replicas, or remove it".to_owned(),
-            _ => format!("write `{SETTING} = {}`, or add replicas", replica_count - 1),
+            _ => format!("lower it to {}, or add replicas", replica_count - 1),
         };
         diagnostics.push(
             Diagnostic::new(RULE, span, title)

@@ -98,7 +98,7 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
                 };
                 Diagnostic::new(RULE, span, title)
                     .help(help)
-                    .note("client certificates are checked unless `auth-clients = \"no\"`; those of primaries and other nodes always are")
+                    .note("client certificates are checked by default; those of primaries and other nodes always are")
             }
             _ => continue,
         };

@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         let title = format!(
-            "`hashpower = {power}` makes a hash table of {}, but the items of `{}` may only take {}",
+            "a `hashpower` of {power} makes a hash table of {}, but the items of `{}` may only take {}",
             format_size_rounded(table),
             server.deployment_name(),
             format_size_rounded(limit)

@@ -20,7 +20,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 continue;
             };
             let title = format!(
-                "with `{SETTING} = {hz}`, deleting expired keys can block all clients of {} for {cycle_ms} ms",
+                "with `{SETTING}` at {hz}, deleting expired keys can block all clients of {} for {cycle_ms} ms",
                 describe_nodes(&nodes)
             );
             let diagnostic = Diagnostic::new(RULE, span, title)

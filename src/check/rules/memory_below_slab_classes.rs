@@ -20,7 +20,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         };
         let title = format!(
-            "`memory-limit = {megabytes}` of `{}` is less than the first pages of its {classes} slab classes take",
+            "the memory limit of `{}`, {megabytes} MB, is less than the first pages of its {classes} slab classes take",
             server.deployment_name()
         );
         diagnostics.push(

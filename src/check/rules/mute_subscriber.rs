@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
 use crate::servers::text::acl::AclRule;
 
-rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The commands that take a channel.
 const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];

@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         let title = format!(
-            "`conn-limit = {limit}` of `{}` is too low for its own files: {threads} workers need about {needed}",
+            "the connection limit of `{}`, {limit}, is too low for its own files: {threads} workers need about {needed}",
             server.deployment_name()
         );
         let mut diagnostic = Diagnostic::new(RULE, span, title)

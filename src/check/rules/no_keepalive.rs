@@ -22,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         // The kernel closes the connections of local clients.
         let local_only =
             node_reachability(model, server.group.shared_settings, server.node) == Some(Reachability::Host);
-        server.number("timeout") == Some(0) && !local_only
+        server.number("timeout") == Some(0) && !local_only && !server.group.has_invalid(&["bind"])
     });
 }
 

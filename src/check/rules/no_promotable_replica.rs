@@ -16,10 +16,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if !deployment.all_nodes_resolved || declares_survives || servers.has_invalid(&inputs) {
             continue;
         }
-        diagnostics.extend(match &deployment.topology {
+        let diagnostic = match &deployment.topology {
             Topology::Sentinel { .. } => check_sentinel(deployment, &servers),
             Topology::Cluster { .. } => check_cluster(deployment, &servers),
             Topology::Standalone | Topology::Replicated { .. } => None,
+        };
+        diagnostics.extend(if model.has_spec {
+            diagnostic.map(suggest_survives_nothing)
+        } else {
+            diagnostic
         });
     }
 }
@@ -39,9 +44,9 @@ fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Di
     if deployment.nodes.len() == 1 {
         let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
-        return Some(suggest_survives_nothing(
+        return Some(
             Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").owned_by(name),
-        ));
+        );
     }
     let unpromotable = unpromotable_groups(deployment);
     let (_, replicas) = unpromotable.first()?;
@@ -53,12 +58,12 @@ fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Di
         ),
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
-    Some(suggest_survives_nothing(
+    Some(
         Diagnostic::new(RULE, servers.config_for(first).setting_or_node_span("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
             .owned_by(name),
-    ))
+    )
 }
 
 fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
@@ -76,7 +81,7 @@ fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Dia
             quoted_list(&shards)
         )
     };
-    Some(suggest_survives_nothing(
+    Some(
         Diagnostic::new(
             RULE,
             servers.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
@@ -85,7 +90,7 @@ fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Dia
         .help("remove it from a replica of each shard")
         .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
         .owned_by(name),
-    ))
+    )
 }
 
 fn suggest_survives_nothing(diagnostic: Diagnostic) -> Diagnostic {

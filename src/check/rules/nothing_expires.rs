@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup};
 use crate::servers::catalog::Modules;
 
-rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
 const POLICY: &str = "maxmemory-policy";
 /// Commands that set the TTL of a key.

@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let servers = NodeGroup::from_deployment(deployment);
         let refuses = |node: &&Node| {
             servers.config_for(node).bool_equals("cluster-enabled", true)
-                && !servers.config_for(node).bool_equals("tls-cluster", true)
+                && servers.config_for(node).bool_equals("tls-cluster", false)
                 && servers.config_for(node).value(SETTING) == Some(&Value::Bool(true))
         };
         let Some(node) = deployment.nodes.iter().find(refuses) else { continue };

@@ -20,7 +20,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         });
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
-        if reachable {
+        if reachable && !deployment.invalid_settings.iter().any(|name| name.starts_with("tls-")) {
             diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
         }
     }

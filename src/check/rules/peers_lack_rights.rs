@@ -2,10 +2,12 @@
 
 use super::undone_rule;
 use crate::check::access::{
-    DEFAULT_USER, abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings, has_unmanaged_users,
+    Authentication, DEFAULT_USER, abbreviated_quoted_list, authentication, format_acl_rule,
+    has_invalid_auth_settings, has_unmanaged_users,
 };
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::diagnostic::{Diagnostic, Diagnostics, Location, Span, Spanned};
+use crate::model::peers::{Link, LinkKind};
 use crate::model::users::Permissions;
 use crate::model::{Deployment, Model, SettingValue, Topology, User};
 use crate::servers::catalog::{Engine, Version};
@@ -43,11 +45,14 @@ struct PeerLogin<'m> {
     user: Spanned<&'m str>,
     required_commands: &'static [RequiredCommand],
     needs_hello_channel: bool,
-    /// Help text that explains how to have cachewright generate the user's ACL rules.
-    help: String,
+    /// Help text that explains how to have cachewright generate the user's ACL rules. `None` without a spec.
+    help: Option<String>,
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !model.has_spec {
+        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+    }
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         diagnostics
             .extend(logins_of_peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
@@ -102,8 +107,8 @@ fn login_of_replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
         user,
         required_commands: &REPLICA_COMMANDS,
         needs_hello_channel: false,
-        help: "name it in `replication = { user = …, password = … }` and leave out its `rules`: cachewright adds them"
-            .to_owned(),
+        help: Some("name it in `replication = { user = …, password = … }` and leave out its `rules`: cachewright adds them"
+            .to_owned()),
     })
 }
 
@@ -128,10 +133,10 @@ fn login_of_sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Optio
         user: explicit.or_else(from_auth).or_else(password)?,
         required_commands: &SENTINEL_COMMANDS,
         needs_hello_channel: true,
-        help: format!(
+        help: Some(format!(
             "name it in `auth = {{ user = …, password = … }}` of `[sentinels.{}]` and leave out its `rules`: cachewright adds them",
             sentinel_set.name.value
-        ),
+        )),
     })
 }
 
@@ -151,7 +156,9 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
         // The built-in default user has all permissions.
         return (*name != DEFAULT_USER).then(|| {
             let title = format!("{subject} in as `{name}`, which does not exist");
-            diagnostic(title, *span, "").help(help).note("the login fails: \"WRONGPASS …\"")
+            diagnostic(title, *span, "")
+                .help(help.as_deref().unwrap_or("declare the user on every server"))
+                .note("the login fails: \"WRONGPASS …\"")
         });
     };
     // Another rule reports a default user that is off because others are declared.
@@ -161,10 +168,11 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
     let permissions = deployment.permissions(user);
     if !permissions.enabled {
         let title = format!("{subject} in as `{name}`, which is disabled");
+        let enable = if help.is_some() { "remove `enabled = false` of" } else { "add `on` to the rules of" };
         let declared = deployment.spec.users.get(name).and_then(|spec| Some(spec.value.enabled?.span));
         return Some(
             diagnostic(title, declared.unwrap_or(user.name.span), "it is disabled here")
-                .help(format!("remove `enabled = false` of `{name}`, or let them log in as another user"))
+                .help(format!("{enable} `{name}`, or let them log in as another user"))
                 .note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
@@ -193,7 +201,12 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
         None => diagnostic(title, rules_span(deployment, user), "these are its rights"),
     };
     let position = if revoked_by.is_some() { "after that" } else { "to its rules" };
-    Some(diagnostic.help(help).help(format!("or add `{}` {position}", missing.join(" "))).note(note))
+    let add = format!("add `{}` {position}", missing.join(" "));
+    let diagnostic = match help {
+        Some(help) => diagnostic.help(help).help(format!("or {add}")),
+        None => diagnostic.help(add),
+    };
+    Some(diagnostic.note(note))
 }
 
 /// The rule that revokes a needed command which another rule allows.
@@ -236,6 +249,40 @@ fn allows_hello_channel(permissions: &Permissions) -> bool {
         }
     };
     permissions.all_selectors().any(|selector| selector.all_channels || selector.channels.iter().any(matches))
+}
+
+/// The same for a connection between two existing servers.
+fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+    let (server, credentials) = (&link.server.deployment, link.credentials()?);
+    let is_open = authentication(server, link.server.node()) == Authentication::NotRequired;
+    let user = match credentials.password {
+        Some(password) => credentials.user.unwrap_or(Spanned::new(DEFAULT_USER, password.origin.span()?)),
+        None => is_open.then_some(Spanned::new(DEFAULT_USER, link.span))?,
+    };
+    let required_commands: &[RequiredCommand] = match link.kind {
+        LinkKind::Replication | LinkKind::FutureReplication => &REPLICA_COMMANDS,
+        // After a failed login, a sentinel goes on as the default user.
+        _ if is_open && server.user(user.value).is_none() => return None,
+        LinkKind::Monitoring(_) => &SENTINEL_COMMANDS,
+        LinkKind::Voting { .. } => &[],
+    };
+    if has_invalid_auth_settings(server) || link.server.is_unknown("acl-pubsub-default") {
+        return None;
+    }
+    let login = PeerLogin {
+        message_prefix: format!("on `{}`, `{}` logs", link.server.name.value, link.client.name.value),
+        user,
+        required_commands,
+        needs_hello_channel: matches!(link.kind, LinkKind::Monitoring(_)),
+        help: None,
+    };
+    let mut diagnostic = Diagnostic { owner: None, ..check_login(server, &login)? };
+    // The line to change is the user's.
+    if let Some(rules) = diagnostic.related.pop() {
+        diagnostic.location = Location::Span(rules.span);
+        diagnostic = diagnostic.related(user.span, "the login");
+    }
+    Some(diagnostic)
 }
 
 #[cfg(test)]

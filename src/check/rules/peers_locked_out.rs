@@ -1,6 +1,8 @@
 //! Detects replicas and sentinels that cannot connect, because they have no credentials or protected mode blocks
 //! them.
 
+mod existing;
+
 use crate::check::access::{
     Authentication, authentication, default_user, has_invalid_auth_settings, is_non_empty,
     refuses_other_hosts,
@@ -12,6 +14,9 @@ use crate::model::{Deployment, Model, Monitor, Node, SentinelSet, Topology};
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !model.has_spec {
+        return existing::check(&model.peers, diagnostics);
+    }
     for deployment in &model.deployments {
         if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
             continue;

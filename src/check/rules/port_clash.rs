@@ -134,10 +134,11 @@ fn diagnostic(
 ) -> Diagnostic {
     let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
     let noun = if first.udp { "UDP port" } else { "port" };
+    let place = if model.has_spec { format!("`{other_host}`") } else { other_host.clone() };
     let title = if first.owner == other.owner {
-        format!("two servers of `{}` use {noun} {} of `{other_host}`", first.owner, first.port)
+        format!("two servers of `{}` use {noun} {} of {place}", first.owner, first.port)
     } else {
-        format!("`{}` and `{}` both use {noun} {} of `{other_host}`", first.owner, other.owner, first.port)
+        format!("`{}` and `{}` both use {noun} {} of {place}", first.owner, other.owner, first.port)
     };
     // If one line sets the port of both, point at the nodes instead.
     let (span, related) =

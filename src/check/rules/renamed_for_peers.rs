@@ -3,8 +3,10 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
+use crate::model::peers::{Link, LinkKind};
 use crate::model::{Deployment, EffectiveConfig, Model, Monitor, NodeGroup, Setting, SettingValue, Topology};
 use crate::servers::value::Value;
+use crate::spec::raw::RawValue;
 
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
 
@@ -24,6 +26,9 @@ const CLUSTER_COMMAND: &str = "CLUSTER";
 type CommandRename = (String, String);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !model.has_spec {
+        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+    }
     let has_peers = |deployment: &&Deployment| {
         deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
     };
@@ -160,6 +165,49 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         ));
     }
     Some(diagnostic.note(note).owned_by(&deployment.name))
+}
+
+/// The same for a connection between two existing servers.
+fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+    let is_hidden = |rename: &CommandRename| match link.kind {
+        LinkKind::Replication | LinkKind::FutureReplication => REPLICA_COMMANDS.contains(&rename.0.as_str()),
+        LinkKind::Monitoring(monitor) => {
+            SENTINEL_COMMANDS.contains(&rename.0.as_str())
+                && !knows_new_name(monitor, rename)
+                && !link.client.is_unknown(SETTING)
+        }
+        LinkKind::Voting { .. } => false,
+    };
+    let (command, new_name) = renamed(&link.server.config()).into_iter().find(is_hidden)?;
+    let span = rename_span(&link.server.deployment, &command).or(link.server.config().span(SETTING))?;
+    let title = format!(
+        "`{SETTING}` hides `{command}` of `{}` from `{}`",
+        link.server.name.value, link.client.name.value
+    );
+    let mut diagnostic =
+        Diagnostic::new(RULE, span, title).help("deny the command to applications with ACL rules instead");
+    let LinkKind::Monitoring(monitor) = link.kind else {
+        return Some(diagnostic.note("replicas need it to sync"));
+    };
+    if !new_name.is_empty() {
+        // The new name is often meant to be secret.
+        diagnostic = diagnostic.help(format!(
+            "or give every sentinel the new name: `sentinel {SETTING} {} {command} NEW-NAME`",
+            monitor.master_name
+        ));
+    }
+    Some(diagnostic.note("if the primary fails, sentinels keep retrying the failover without success"))
+}
+
+/// The line that renames a command, if there are several `rename-command` lines.
+fn rename_span(deployment: &Deployment, command: &str) -> Option<Span> {
+    let entry = deployment.spec.config.as_ref()?.entries.iter().find(|entry| entry.name.value == SETTING)?;
+    let RawValue::List(lines) = &entry.value.value else { return None };
+    let renames = |text: &str| text.split(' ').next().is_some_and(|old| old.eq_ignore_ascii_case(command));
+    lines
+        .iter()
+        .find(|line| matches!(&line.value, RawValue::Text(text) if renames(text)))
+        .map(|line| line.span)
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ fn check_cluster(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
         Diagnostic::new(RULE, servers.config_for(redirecting).setting_or_node_span(ENDPOINT_TYPE), title)
-            .help(format!("set `{ANNOUNCE_HOSTNAME}` under `config` of each node, such as `nodes.{first}`"))
+            .help(format!("set `{ANNOUNCE_HOSTNAME}` for each node, such as `{first}`"))
             .help(format!("or remove `{ENDPOINT_TYPE}`: clients then get IP addresses"))
             .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
             .owned_by(servers.owner()),

@@ -251,7 +251,7 @@ fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     Some(
         Diagnostic::new(RULE, nopass.span, title)
             .related(password.span, "the password")
-            .help("remove `nopass`, or remove `passwords` if anyone may log in as this user")
+            .help("remove `nopass`, or remove the passwords if anyone may log in as this user")
             .note("a password after `nopass` cancels it")
             .owned_by(&deployment.name),
     )

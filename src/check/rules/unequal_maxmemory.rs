@@ -3,14 +3,14 @@
 use crate::check::failover::can_be_primary;
 use crate::check::footprint::shards;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use crate::model::{Deployment, Model, Node, NodeGroup, Topology};
 use crate::servers::value::format_size_rounded;
 
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+    for deployment in &model.deployments {
         let servers = NodeGroup::from_deployment(deployment);
         let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
         if servers.has_invalid(&promotion_settings) {
@@ -63,8 +63,8 @@ fn diagnostic<'m>(
         limit(primary)
     );
     let disable_promotion = match deployment.topology {
-        Topology::Cluster { .. } => "cluster-replica-no-failover = true",
-        _ => "replica-priority = 0",
+        Topology::Cluster { .. } => Suggestion::set("cluster-replica-no-failover", true),
+        _ => Suggestion::set("replica-priority", 0),
     };
     let mut diagnostic =
         Diagnostic::new(RULE, servers.config_for(replica).setting_or_node_span("maxmemory"), title);
@@ -74,7 +74,10 @@ fn diagnostic<'m>(
         diagnostic = diagnostic.related(primary_span, format!("the limit of `{}`", primary.id));
     }
     diagnostic
-        .help(format!("write the same `maxmemory` for both, or `{disable_promotion}` for `{}`", replica.id))
+        .help(Help::new(
+            format!("give both the same `maxmemory`, or keep `{}` from being promoted", replica.id),
+            disable_promotion,
+        ))
         .note("as soon as it is promoted, it evicts keys or refuses writes")
         .owned_by(name)
 }

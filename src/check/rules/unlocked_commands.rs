@@ -21,7 +21,7 @@ const SWITCHES: [(&str, &str, &str); 3] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in NodeGroup::all(model).filter(|servers| !servers.has_invalid(&["bind", "protected-mode"])) {
         for (name, commands, note) in SWITCHES {
             let unlocked = |server: &EffectiveConfig<'_>| {
                 let yes = SettingValue::Value(Value::Enum("yes"));

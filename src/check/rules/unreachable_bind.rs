@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use crate::check::failover::monitored_deployments;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::model::peers::Link;
 use crate::model::{HostId, Model, Node, NodeGroup, Origin, SettingValue};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
@@ -16,6 +17,9 @@ rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, nee
 const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !model.has_spec {
+        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+    }
     let mut reported = BTreeSet::new();
     for servers in NodeGroup::all(model) {
         let explicit = |node: &&Node| {
@@ -114,6 +118,22 @@ fn is_loopback(address: &[u8]) -> bool {
     let text = String::from_utf8_lossy(address);
     let text = text.trim_start_matches('-');
     text == "localhost" || text.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// The same for a connection between two existing servers.
+fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+    let server = link.server.config();
+    let (Value::Addresses(addresses), span) = (server.value("bind")?, server.span("bind")?) else {
+        return None;
+    };
+    (link.is_remote() && addresses.iter().all(|address| is_loopback(address))).then(|| {
+        let title = format!(
+            "`{}` cannot reach `{}`: `bind` only has loopback addresses",
+            link.client.name.value, link.server.name.value
+        );
+        Diagnostic::new(RULE, span, title)
+            .help("make sure that it has a password, then add an address that its peers can reach")
+    })
 }
 
 #[cfg(test)]

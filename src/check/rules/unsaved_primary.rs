@@ -12,7 +12,7 @@ use crate::spec::Purpose;
 rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+    for deployment in &model.deployments {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
             diagnostics.extend(check_deployment(deployment));
@@ -50,14 +50,12 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
         let alternative = match deployment.topology {
-            Topology::Sentinel { .. } => "; or keep it from being promoted with `replica-priority = 0`",
-            Topology::Cluster { .. } => {
-                "; or keep it from being promoted with `cluster-replica-no-failover = true`"
-            }
+            Topology::Sentinel { .. } => "; or keep it from being promoted with a `replica-priority` of 0",
+            Topology::Cluster { .. } => "; or keep it from being promoted with `cluster-replica-no-failover`",
             _ => "",
         };
         Diagnostic::new(RULE, span, title)
-            .help(format!("let it save too, with `appendonly = true` or `save` points{alternative}"))
+            .help(format!("let it save too, with `appendonly` or `save` points{alternative}"))
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
             .owned_by(&deployment.name)
     };

@@ -71,7 +71,9 @@ fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
 
 /// The text of a setting, if the servers use TLS.
 fn tls_setting_text(servers: &NodeGroup<'_>, node: &Node, name: &str) -> Option<String> {
-    servers.tls_spec?;
+    if servers.tls_spec.is_none() && servers.config_for(node).number("tls-port")? == 0 {
+        return None;
+    }
     match &servers.config_for(node).setting(name)?.value {
         SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),
         _ => None,

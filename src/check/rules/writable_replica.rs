@@ -10,7 +10,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
-        if replicates && deployment.all_nodes_resolved && deployment.nodes.len() > 1 {
+        if replicates && deployment.nodes.len() > 1 {
             diagnostics.append(check_deployment(deployment));
         }
     }

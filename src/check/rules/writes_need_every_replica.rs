@@ -41,7 +41,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         );
         let help = match replicas {
             1 => "add a replica".to_owned(),
-            _ => format!("write `{SETTING} = {}`, or add a replica", replicas - 1),
+            _ => format!("lower it to {}, or add a replica", replicas - 1),
         };
         let mut diagnostic = Diagnostic::new(RULE, span, title).help(help);
         if !matches!(deployment.topology, Topology::Replicated { .. }) {

@@ -20,6 +20,7 @@ pub(crate) type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
 /// Builds the root table of the spec, and records the passwords in `secrets`.
 pub(crate) fn single_server_spec(
     files: &ExistingServer,
+    kind: ConfigKind,
     target: &Target,
     secrets: &mut ImportedSecrets,
 ) -> (RawTable, Vec<SpannedSyntaxError>) {
@@ -52,14 +53,21 @@ pub(crate) fn single_server_spec(
     record.set("hosts", list(HOST), start);
     if target.build.modules != Modules::NONE {
         let mut build = RawTable::default();
-        build.set("modules", RawValue::Bool(true), start);
+        let bundled =
+            ["search", "json", "timeseries", "bloom"].map(|name| RawNode { value: text(name), span: start });
+        let is_any = target.build.modules == Modules::ANY;
+        build.set(
+            "modules",
+            if is_any { RawValue::Bool(true) } else { RawValue::List(bundled.into()) },
+            start,
+        );
         record.set("build", RawValue::Table(build), start);
     }
     let lines: Vec<_> = files.lines().collect();
     for (source, line) in &lines {
         record_secret_spans(*source, line, secrets);
     }
-    match files.kind {
+    match kind {
         ConfigKind::Server | ConfigKind::Acl => {
             let ServerTables { config, users } = read_server(files, target, secrets);
             // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::resolve::{self, ResolvedName};
 use super::setting;
-use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, Syntax, builtin};
 use crate::model::origin::Origin;
 use crate::model::settings::{Setting, SettingValue, Settings};
 use crate::servers::catalog::Target;
@@ -52,6 +52,20 @@ pub(super) struct ConfigContext<'a> {
 }
 
 impl ConfigContext<'_> {
+    /// False for the configuration of an existing server, whose messages must not mention keys of a spec.
+    pub(super) fn has_spec(&self) -> bool {
+        self.sources.syntax(Some(self.version_span)) == Syntax::Spec
+    }
+
+    /// How to get a feature that the build lacks. `declaration` is its line in a spec's `build` table.
+    pub(super) fn feature_help(&self, declaration: &str) -> String {
+        if self.has_spec() {
+            format!("set `build = {{ {declaration} }}` if the build has it")
+        } else {
+            "use a build or load a module that has it".to_owned()
+        }
+    }
+
     /// The product that reads the settings, for messages.
     pub(super) fn product(&self) -> &'static str {
         match self.scope {

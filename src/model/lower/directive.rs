@@ -95,7 +95,7 @@ fn missing_feature(
     let feature =
         feature_gated.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
     let title = format!("`{}` needs a build with {feature}", name.value);
-    let help = format!("remove it, or set `build = {{ {} }}` if the build has it", feature.declaration());
+    let help = format!("remove it, or {}", context.feature_help(feature.declaration()));
     Some(Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title).help(help))
 }
 

@@ -30,6 +30,7 @@ use references::{ReferenceKind, References};
 pub(super) use resolve::{last_known_version, unverified_name};
 
 use super::keyspace::Keyspace;
+use super::peers::Peers;
 use super::topology::{Host, HostId, Model, SentinelSet};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin, closest_match};
 use crate::spec::raw::{RawTable, RawValue};
@@ -72,6 +73,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     Model {
         has_spec: !layers.is_imported,
         runtime: None,
+        peers: Peers::default(),
         name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),
         hosts: lowering.hosts,
         deployments,

@@ -142,10 +142,11 @@ fn unavailable_in_version<D, F>(
     match (later, removed) {
         (Some(facts), _) => {
             let (since, noun) = (short_version(facts.since), context.setting_noun());
+            let raise = if context.has_spec() { "raise `version`" } else { "raise the version" };
             let qualifier =
                 if matches!(context.scope, ConfigScope::Sentinel(..)) { " of the sentinels" } else { "" };
             diagnostic(format!("`{}` needs {engine} {since}, and {runs}", name.value))
-                .help(format!("raise `version`{qualifier} to {since} or later, or remove the {noun}"))
+                .help(format!("{raise}{qualifier} to {since} or later, or remove the {noun}"))
         }
         (None, Some((until, facts))) => {
             let diagnostic = diagnostic(format!(

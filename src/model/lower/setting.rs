@@ -224,11 +224,11 @@ impl<'a> RawSetting<'a> {
             ValueError::NeedsMemcachedFeature(feature) => {
                 let title = format!("`{}` needs a build with {feature}", self.name.value);
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
-                    .help(format!("set `build = {{ {} = true }}` if the build has it", feature.build_key()))
+                    .help(self.context.feature_help(&format!("{} = true", feature.build_key())))
             }
             ValueError::NeedsFeature { feature, .. } => {
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, span, title)
-                    .help(format!("set `build = {{ {} }}` if the build has it", feature.declaration()))
+                    .help(self.context.feature_help(feature.declaration()))
             }
             _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
         };
@@ -285,9 +285,16 @@ impl<'a> RawSetting<'a> {
     ) -> Option<Span> {
         // Placeholders have their own diagnostic.
         let misread = validation.misread().filter(|_| find_placeholder(&self.node.value).is_none())?;
-        let product = self.context.product();
+        let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
+        // `-m 256M` works as meant: the ignored unit is the one that the server assumes.
+        let digits = self.source_text().trim_end_matches(char::is_alphabetic).parse().ok();
+        if !self.context.has_spec() && number.is_some() && number == digits {
+            return None;
+        }
+        let (product, separator) =
+            (self.context.product(), if self.context.has_spec() { " = " } else { " " });
         let title = format!(
-            "{product} does not read `{} = {}` as written: {misread}",
+            "{product} does not read `{}{separator}{}` as written: {misread}",
             self.name.value,
             self.source_text()
         );
@@ -300,7 +307,6 @@ impl<'a> RawSetting<'a> {
             ConfigScope::Memcached => false,
         };
         diagnostic.level = if harmless { Level::Warning } else { Level::Error };
-        let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
         diagnostic = match number {
             Some(number) => {
                 let unit = if unit == Some(ValueUnit::Megabytes) { " (megabytes)" } else { "" };

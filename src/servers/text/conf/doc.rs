@@ -49,6 +49,14 @@ impl ConfDirective {
         }
     }
 
+    /// The name in lower case, with the second word of a Sentinel directive: `sentinel monitor`.
+    pub(crate) fn setting_name(&self) -> String {
+        match self.args.first().filter(|_| self.has_name("sentinel")) {
+            Some(word) => format!("sentinel {}", word.to_string_lossy().to_ascii_lowercase()),
+            None => self.lowercase_name().into_owned(),
+        }
+    }
+
     /// Whether this is the directive `name` (case-insensitive).
     pub fn has_name(&self, name: &str) -> bool {
         self.name.value.eq_ignore_ascii_case(name.as_bytes())

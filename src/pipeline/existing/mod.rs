@@ -1,0 +1,144 @@
+//! Checks existing servers: each one alone, as a spec in memory, and then those that work together. Reading their
+//! files is left to `import`.
+
+mod lines;
+mod lower;
+mod partial;
+mod peers;
+mod release;
+mod server;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+pub(super) use release::stated_release;
+use release::{Certainty, ReleaseChoice};
+use server::{ServerCheck, ServerResult};
+
+use super::Compiled;
+use crate::diagnostic::{Sources, Spanned};
+use crate::import::{ConfigKind, ExistingServer, Stack, Unknown};
+use crate::servers::catalog::Release;
+use crate::spec::Date;
+
+/// A row of the table that `check` ends with.
+#[derive(Debug, Clone)]
+pub struct CheckedServer {
+    pub name: Spanned<String>,
+    pub kind: ConfigKind,
+    /// How many pods or containers run from this declaration.
+    pub copies: usize,
+    pub release: Release,
+    /// Whether neither the input nor `--version` states the release.
+    pub is_release_assumed: bool,
+    pub unknowns: Vec<Unknown>,
+}
+
+/// Servers with the same declaration and the same configuration, which are checked once.
+struct Copies {
+    /// Indexes in [`Stack::servers`]. Never empty.
+    indexes: Vec<usize>,
+    result: ServerResult,
+}
+
+/// Checks each server, and those that work together as a whole. Every span of the result is in a real file.
+pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Compiled {
+    let check = |indexes: Vec<usize>| {
+        let check = ServerCheck::new(&stack.sources, &stack.servers[indexes[0]], today);
+        Copies { result: check.run_with_default(requested), indexes }
+    };
+    let checked: Vec<Copies> = group_identical(&stack.servers).into_iter().map(check).collect();
+    let mut all = Compiled {
+        sources: stack.sources.clone(),
+        diagnostics: stack.diagnostics.clone(),
+        version_note: Some(String::new()),
+        ..Compiled::default()
+    };
+    for Copies { indexes, result } in &checked {
+        all.diagnostics.extend(result.diagnostics.iter().cloned());
+        all.password_spans.extend(&result.password_spans);
+    }
+    peers::check_together(stack, &checked, today, &mut all.diagnostics);
+    for (index, row) in rows(stack, &checked) {
+        all.diagnostics.extend(partial::diagnostic(&row));
+        all.servers.push(row);
+    }
+    super::locate::move_to_real_files(&mut all);
+    all
+}
+
+fn group_identical(servers: &[ExistingServer]) -> Vec<Vec<usize>> {
+    let mut groups: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (index, server) in servers.iter().enumerate() {
+        let texts: Vec<&[u8]> = server.docs.iter().map(|(_, doc)| doc.to_bytes()).collect();
+        let key = (server.declaration.span, server.kind as u8, server.unknowns.len(), texts);
+        groups.entry(key).or_default().push(index);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.sort_unstable();
+    groups
+}
+
+/// One row for each declaration, by the index of its first server.
+fn rows(stack: &Stack, checked: &[Copies]) -> BTreeMap<usize, CheckedServer> {
+    let mut rows = BTreeMap::new();
+    for Copies { indexes, result } in checked {
+        let server = &stack.servers[indexes[0]];
+        let (_, row) = rows.entry((server.declaration.span, server.kind as u8)).or_insert_with(|| {
+            (indexes[0], CheckedServer { copies: 0, unknowns: Vec::new(), ..result.row(server) })
+        });
+        row.copies += indexes.len();
+        for unknown in &result.unknowns {
+            let unknown = Unknown { span: stack.sources.resolve(unknown.span), ..unknown.clone() };
+            if !row.unknowns.contains(&unknown) {
+                row.unknowns.push(unknown);
+            }
+        }
+    }
+    // A reader may return fewer servers than there are replicas.
+    for (index, row) in rows.values_mut() {
+        row.copies = row.copies.max(declared_replicas(&stack.servers[*index]));
+    }
+    rows.into_values().collect()
+}
+
+fn declared_replicas(server: &ExistingServer) -> usize {
+    let replicas = server.runtime.as_ref().and_then(|runtime| runtime.replicas);
+    replicas.map_or(1, |replicas| replicas.value as usize)
+}
+
+/// Checks one server against `release`, or else against its own, or else against the newest one that accepts it.
+pub(super) fn check_config_files(
+    sources: &Sources,
+    server: &ExistingServer,
+    release: Option<Release>,
+    today: Date,
+) -> Compiled {
+    let release = release.or_else(|| stated_release(server, None));
+    let release = release.unwrap_or_else(|| ServerCheck::new(sources, server, today).best_fitting_release());
+    compile_for_release(sources, server, release, today)
+}
+
+/// The model and findings of one server. Spans are not resolved.
+pub(super) fn compile_for_release(
+    sources: &Sources,
+    server: &ExistingServer,
+    release: Release,
+    today: Date,
+) -> Compiled {
+    let choice = ReleaseChoice { release, certainty: Certainty::Stated };
+    let result = ServerCheck::new(sources, server, today).run(choice);
+    let row = result.row(server);
+    let ServerResult { mut diagnostics, model, password_spans, .. } = result;
+    diagnostics.extend(partial::diagnostic(&row));
+    Compiled {
+        sources: sources.clone(),
+        diagnostics: super::merge_duplicates(diagnostics),
+        version_note: Some(String::new()),
+        model,
+        password_spans,
+        servers: vec![row],
+        ..Compiled::default()
+    }
+}
