@@ -77,7 +77,7 @@ fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
         "user" => arg.value.starts_with(b">"),
         "sentinel auth-pass" => index == 2,
         "sentinel sentinel-pass" => index == 1,
-        _ => index == 0 && secret_setting_names().into_iter().any(|name| name == setting),
+        _ => index == 0 && secret_setting_names().any(|name| name == setting),
     }
 }
 

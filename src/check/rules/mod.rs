@@ -129,7 +129,7 @@ mod unfit_mcp_user;
 mod unlimited_memory;
 mod unlocked_commands;
 mod unpinned_node;
-mod unreachable_bind;
+pub(crate) mod unreachable_bind;
 mod unrepresentable;
 mod unsafe_write_behind;
 mod unsaved_primary;

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use super::CheckedServer;
 use super::lower::Lowered;
 use super::release::{Certainty, ReleaseChoice, unsupported_error};
-use crate::check::rules::{exposed_version, ignored_requirepass, mute_subscriber, open_user, undone_rule};
+use crate::check::rules::{
+    exposed_version, ignored_requirepass, mute_subscriber, open_user, undone_rule, unreachable_bind,
+};
 use crate::check::{apply_lints, check_where};
 use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, Owner, Rule, Sources, Span, builtin};
 use crate::import::{ConfigKind, ExistingServer, Unknown, UnknownScope};
@@ -112,7 +114,8 @@ impl<'s> ServerCheck<'s> {
         match rule.needs {
             Needs::Settings => !self.is_everything_unknown(),
             Needs::Runtime => self.server.runtime.is_some() || rule == exposed_version::RULE,
-            Needs::Topology | Needs::Spec | Needs::Measurements => false,
+            Needs::Topology => self.server.runtime.is_some() && rule == unreachable_bind::RULE,
+            Needs::Spec | Needs::Measurements => false,
         }
     }
 

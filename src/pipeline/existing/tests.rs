@@ -1,1 +1,79 @@
+use crate::pipeline::example::check_example;
 
+/// Each finding as `RULE FILE:LINE`, separated by commas.
+fn findings(files: &[(&str, &str)]) -> String {
+    let checked = check_example(files);
+    let describe = |diagnostic: &crate::diagnostic::Diagnostic| {
+        let position = checked.sources.locate(diagnostic.span().unwrap());
+        format!("{} {}:{}", diagnostic.rule.name, position.file, position.start.line)
+    };
+    checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn one_mistake_in_a_replica_set_gives_one_finding() {
+    let server = |n| {
+        let role = if n == 1 { "" } else { "replicaof 10.0.0.1 6379\n" };
+        (format!("n{n}/redis.conf"), format!("bind 10.0.0.{n}\nrequirepass a\nmasterauth a\nhz 10\n{role}"))
+    };
+    let sentinel = |n| {
+        (
+            format!("n{n}/sentinel.conf"),
+            "sentinel monitor m 10.0.0.1 6379 2\nsentinel auth-pass m a\nrequirepass s\n".to_owned(),
+        )
+    };
+    let working: Vec<_> = (1..=3).flat_map(|n| [server(n), sentinel(n)]).collect();
+    for (edited_files, old, new, expected) in [
+        ("", "", "", ""),
+        ("n2", "masterauth a", "", "peers-locked-out n2/redis.conf:5"),
+        ("n1", "masterauth a", "", "peers-locked-out n1/redis.conf:1"),
+        ("n2", "masterauth a", "masterauth b", "peers-locked-out n2/redis.conf:3"),
+        ("n2", "masterauth a", "masterauth ${OTHER}", ""),
+        ("n2", "masterauth a", "include /missing.conf", "partly-checked n2/redis.conf:3"),
+        ("n2", "hz 10", "masteruser nobody", "peers-lack-rights n2/redis.conf:4"),
+        ("", "sentinel auth-pass m a", "", "peers-locked-out n1/sentinel.conf:1"),
+        ("n3", "auth-pass m a", "auth-pass m b", "peers-locked-out n3/sentinel.conf:2"),
+        ("", "requirepass s", "user default off", "peers-locked-out n1/sentinel.conf:1"),
+        ("", "requirepass s", "requirepass s\nuser u on >p +sentinel|masters", ""),
+        ("", "6379 2", "6379 4", "impossible-quorum n1/sentinel.conf:1"),
+        ("", "6379 2", "6379 1", "quorum-of-one n1/sentinel.conf:1"),
+        ("n2", "6379 2", "6379 3", "sentinels-disagree n2/sentinel.conf:1"),
+        ("n2", "m 10.0.0.1", "m 10.0.0.9", "sentinels-disagree n2/sentinel.conf:1"),
+        ("n2", "m 10.0.0.1", "m 10.0.0.2", "wrong-primary n2/sentinel.conf:1"),
+        ("n2/redis", "6379", "6380", "wrong-primary n2/redis.conf:5"),
+        ("", "hz 10", "rename-command CONFIG x\nrename-command KEYS y", "renamed-for-peers n1/redis.conf:4"),
+        ("", "hz 10", "min-replicas-to-write 3", "impossible-writes n1/redis.conf:4"),
+        ("n2", "hz 10", "maxmemory 1gb", "unequal-maxmemory n2/redis.conf:4"),
+    ] {
+        let edit = |(path, text): &(String, String)| {
+            if path.contains(edited_files) { text.replace(old, new) } else { text.clone() }
+        };
+        let texts: Vec<String> = working.iter().map(edit).collect();
+        let files: Vec<_> = working.iter().zip(&texts).map(|((path, _), text)| (&**path, &**text)).collect();
+        assert_eq!(findings(&files), expected, "{old} -> {new}");
+    }
+}
+
+#[test]
+fn templates_and_variants_are_not_counted_or_compared() {
+    let primary = ("redis.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n");
+    let production = ("sentinel-prod.conf", "sentinel monitor m 127.0.0.1 6379 2\n");
+    let development = ("sentinel-dev.conf", "sentinel monitor m 127.0.0.1 6379 1\n");
+    assert_eq!(findings(&[primary, production]), "");
+    assert_eq!(findings(&[primary, production, development]), "");
+}
+
+#[test]
+fn only_certain_errors_are_reported() {
+    for (text, expected) in [
+        ("tls-port 1\n", "incomplete-tls a.conf:1"),
+        ("tls-port 1\ninclude /missing.conf\n", "partly-checked a.conf:2"),
+        ("hz many\ninclude /missing.conf\n", "invalid-value a.conf:1, partly-checked a.conf:2"),
+        ("cluster-enabled yes\nreplicaof other 1\n", "contradictory-settings a.conf:2"),
+        // Redis 6.0 accepts these.
+        ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
+        ("sentinel monitor m host 1 2\nsentinel parallel-syncs m 1\n", "invalid-value a.conf:1"),
+    ] {
+        assert_eq!(findings(&[("a.conf", text)]), expected, "{text}");
+    }
+}
