@@ -1,15 +1,16 @@
-# For https://pre-commit.com. A changed layer concerns every spec that extends it, so the specs are named in `args` and
-# checked whole, whatever file of theirs has changed.
+# For https://pre-commit.com. A changed layer, env file or script concerns every input that uses it, so the first hook
+# checks the whole repository, or the paths in `args`, whichever file has changed.
 - id: cachewright
   name: cachewright check
-  description: Check the specs of Redis, Valkey, Sentinel and memcached servers
+  description: Check all Redis, Valkey, Sentinel and memcached servers in the repository
   entry: cachewright check
   language: rust
-  files: \.(toml|json)$
+  files: \.(toml|json|ya?ml|conf|acl|service|env|sh)$|(Docker|Container)file
   pass_filenames: false
 - id: cachewright-files
-  name: cachewright check of configuration files
-  description: Check redis.conf, valkey.conf, sentinel.conf, memcached.conf and ACL files
+  name: cachewright check of changed files
+  description: Check the configuration files, Compose files and Dockerfiles that a commit changes
   entry: cachewright check
   language: rust
-  files: (redis|valkey|sentinel|memcached)[^/]*\.conf$|\.acl$
+  files: (redis|valkey|sentinel|memcached)[^/]*\.conf$|\.acl$|compose[^/]*\.ya?ml$|(Docker|Container)file$
+  require_serial: true

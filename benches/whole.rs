@@ -9,6 +9,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
 mod fleet;
+mod memory;
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -17,6 +18,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use fleet::Fleet;
+use memory::peak_memory_mb;
 
 /// How often each command runs. The median time is reported.
 const ROUNDS: usize = 9;
@@ -141,21 +143,6 @@ fn median(times: impl IntoIterator<Item = Duration>) -> Duration {
 
 fn ms(time: Duration) -> String {
     format!("{:.1}", time.as_secs_f64() * 1000.0)
-}
-
-/// The peak memory of a command in MB, as reported by the system.
-fn peak_memory_mb(command: &mut Command) -> String {
-    let mut child = command.spawn().unwrap();
-    let status = PathBuf::from(format!("/proc/{}/status", child.id()));
-    let mut peak_kb = 0u64;
-    // Poll until the process exits, because its memory grows until the manifest is written.
-    while child.try_wait().unwrap().is_none() {
-        let text = fs::read_to_string(&status).unwrap_or_default();
-        let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-        let kb = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok());
-        peak_kb = peak_kb.max(kb.unwrap_or(0));
-    }
-    format!("{:.1}", f64::from(u32::try_from(peak_kb).unwrap()) / 1000.0)
 }
 
 /// Packs an output directory into one file: mode, path and content of each file. Returns the number of files and bytes.

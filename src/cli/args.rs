@@ -30,7 +30,7 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CliCommand {
-    /// Check specs: will every server start, and do the settings make sense?
+    /// Check a repository, specs or configuration files: will every server start, and do the settings make sense?
     Check(super::check::CheckArgs),
     /// Write a spec for servers that exist already, from their configuration files
     Import(super::import::ImportArgs),

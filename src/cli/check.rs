@@ -1,28 +1,37 @@
 //! `cachewright check`.
 
-use std::borrow::Cow;
 use std::path::PathBuf;
 
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::{Level, Redaction, Span};
-use crate::files::{ConfinedReader, is_stdin};
+use crate::diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
+use crate::files::{ConfinedReader, Excludes, is_stdin};
 use crate::pipeline::Compiled;
+use crate::pipeline::check::{CheckOptions, CheckRun, check_inputs};
 use crate::pipeline::clock::today;
 use crate::pipeline::fix::{FixOutcome, FixedDiagnostics, apply_fixes};
-use crate::pipeline::input::{Input, check_command, save_edits};
-use crate::pipeline::layers::{SplitInputs, split_layers};
+use crate::pipeline::input::{check_command, save_edits};
 use crate::report::ci::{self, CiFormat, Suite};
+use crate::report::inventory::Inventory;
 use crate::report::json::CheckReport;
 use crate::report::{self, PrintOptions};
 use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckArgs {
-    /// Specs, or configuration files of servers (redis.conf); `-` reads standard input
-    #[arg(required_unless_present_any = ["list_rules", "argv"], value_name = "FILE")]
-    specs: Vec<PathBuf>,
+    /// Directories to search, or files: specs, redis.conf, Compose, Kubernetes, Dockerfiles, units. `-` reads standard
+    /// input. Default: the current directory
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+
+    /// Skip the files and directories that match this pattern, written as in .gitignore. Can be repeated
+    #[arg(long, value_name = "GLOB")]
+    exclude: Vec<String>,
+
+    /// Silence the findings of this rule. Can be repeated
+    #[arg(long, value_name = "RULE", value_delimiter = ',', value_parser = parse_rule)]
+    allow: Vec<&'static Rule>,
 
     /// Also check the options on a server's command line, such as 'redis-server --maxmemory 1gb'. Can be repeated
     #[arg(long, value_name = "COMMAND")]
@@ -38,7 +47,7 @@ pub(super) struct CheckArgs {
     fix: bool,
 
     /// List all rules with their groups and levels, and check nothing
-    #[arg(long, conflicts_with_all = ["specs", "deny", "format", "fix"])]
+    #[arg(long, conflicts_with_all = ["paths", "deny", "format", "fix"])]
     list_rules: bool,
 
     /// How to print findings
@@ -74,65 +83,83 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         output.print(text);
         return Exit::Clean;
     }
-    if args.fix && args.specs.iter().any(|path| is_stdin(path)) {
+    if args.fix && args.paths.iter().any(|path| is_stdin(path)) {
         return output.usage_error("`--fix` cannot change standard input: pass the path of the spec");
     }
+    let excludes = match Excludes::new(&args.exclude) {
+        Ok(excludes) => excludes,
+        Err(error) => return output.usage_error(&format!("invalid `--exclude`: {error}")),
+    };
+    let options =
+        CheckOptions { release: args.release, excludes, allowed_rules: &args.allow, today: today() };
+    let paths =
+        if args.paths.is_empty() && args.argv.is_empty() { vec![".".into()] } else { args.paths.clone() };
     let policy = args.file_access.policy();
-    let mut results = Vec::new();
-    for path in &args.specs {
-        let input = match Input::detect(path, policy) {
-            Ok(input) => input,
-            Err(error) => return output.usage_error(&error),
-        };
-        results.extend(input.check(args.release, today()));
-    }
-    for command in &args.argv {
-        results.push(("command line".into(), check_command(command, policy, args.release, today())));
-    }
-    if args.fix && results.iter().any(|(_, compiled)| compiled.version_note.is_some()) {
-        return output.usage_error("`--fix` only changes specs");
-    }
-    let reader = ConfinedReader::for_inputs(&args.specs, policy);
-    let SplitInputs { specs, compiled, layers } = split_layers(results, &reader);
-    let outcome = if args.fix {
-        match fix_and_save(&specs, compiled, &reader, output) {
-            Ok(outcome) => outcome,
+    let reader = ConfinedReader::for_inputs(&paths, policy);
+    let mut run = check_inputs(&reader, &paths, &options);
+    let mut fixed = Vec::new();
+    if args.fix {
+        run.filter_findings(&options);
+        match fix_and_save(&run.specs.specs, std::mem::take(&mut run.specs.compiled), &reader, output) {
+            Ok(outcome) => (run.specs.compiled, fixed) = (outcome.compiled, outcome.fixed),
             Err(exit) => return exit,
         }
-    } else {
-        FixOutcome { compiled, ..FixOutcome::default() }
+    }
+    for command in &args.argv {
+        run.stacks.push(("command line".into(), check_command(command, policy, args.release, today())));
+    }
+    run.filter_findings(&options);
+    if run.errors.is_empty() || run.results().next().is_some() {
+        print_report(args, &run, &fixed, output);
+    }
+    let errors = run.errors.iter().map(|error| output.usage_error(error));
+    let results = run.results().map(|(_, compiled)| exit_code(compiled, args.deny.is_some()));
+    errors.chain(results).fold(Exit::Clean, Exit::most_severe)
+}
+
+fn parse_rule(name: &str) -> Result<&'static Rule, String> {
+    Rule::from_name(name).ok_or_else(|| match closest_match(name, Rule::offline().map(|rule| rule.name)) {
+        Some(similar) => format!("there is no such rule; did you mean `{similar}`?"),
+        None => "there is no such rule; `cachewright check --list-rules` lists them".to_owned(),
+    })
+}
+
+fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], output: &mut Output) {
+    let results = || run.results().map(|(_, compiled)| compiled);
+    let secrets: Vec<Vec<Span>> = results()
+        .map(|compiled| if compiled.diagnostics.is_empty() { Vec::new() } else { compiled.secret_spans() })
+        .collect();
+    let reports: Vec<CheckReport<'_>> = results().zip(&secrets).map(spec_report).collect();
+    let inventory = Inventory {
+        servers: run.servers(),
+        silenced: results().map(|compiled| compiled.silenced.len()).sum(),
     };
-    let deny = args.deny.is_some();
-    let secrets: Vec<Vec<Span>> = outcome.compiled.iter().map(Compiled::secret_spans).collect();
-    let reports: Vec<CheckReport<'_>> = outcome.compiled.iter().zip(&secrets).map(spec_report).collect();
-    let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
     let render_ci = |format| {
-        let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
-        ci::render(format, "check", None, suites, |_, level| is_failing_level(level, deny))
+        let suites = run
+            .results()
+            .zip(&reports)
+            .map(|((path, _), report)| Suite::from_report(&path.to_string_lossy(), report));
+        ci::render(format, "check", None, suites, |rule, level| {
+            rule == builtin::PARTLY_CHECKED || is_failing_level(level, args.deny.is_some())
+        })
     };
+    let is_spec = |path: &PathBuf| {
+        let mut specs = run.specs.specs.iter().chain(run.specs.layers.iter().map(|(layer, _)| layer));
+        specs.any(|spec| spec == ConfinedReader::input_name(path))
+    };
+    let has_only_specs = !args.paths.is_empty() && args.argv.is_empty() && args.paths.iter().all(is_spec);
     match args.format {
-        CheckFormat::Human => {
-            for (name, (compiled, report)) in names.iter().zip(outcome.compiled.iter().zip(&reports)) {
-                print_human(name, compiled, report, output);
-            }
-            for (layer, specs) in &layers {
-                let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
-                output.print(report::human::checked_as_layer_line(&layer.to_string_lossy(), &specs));
-            }
-            if reports.len() > 1 {
-                output.print(report::human::total_line(&reports));
-            }
-        }
+        CheckFormat::Human if has_only_specs => print_specs(run, &reports, inventory.silenced, output),
+        CheckFormat::Human => print_servers(run, &reports, &inventory, output),
         CheckFormat::Json => {
-            let fixed: Vec<CheckReport<'_>> = outcome.fixed.iter().map(fixed_report).collect();
-            output.print(report::json::render_all(&reports, &fixed));
+            let fixed: Vec<CheckReport<'_>> = fixed.iter().map(fixed_report).collect();
+            output.print(report::json::render_all(&reports, &fixed, &inventory));
         }
         CheckFormat::Junit => output.print(render_ci(CiFormat::Junit)),
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }
-    outcome.compiled.iter().map(|compiled| exit_code(compiled, deny)).fold(Exit::Clean, Exit::most_severe)
 }
 
 /// Applies fixes, writes the changed files, and then prints what was fixed.
@@ -159,15 +186,38 @@ fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
     CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources, redact: &fixed.secret_spans }
 }
 
-fn print_human(name: &str, compiled: &Compiled, report: &CheckReport<'_>, output: &mut Output) {
-    let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
-    if let Some(version) = &compiled.version_note {
-        let redaction = Redaction::new(report.sources, report.redact);
-        output.print(format!("{name}: {}\n\n", redaction.redact_message(version)));
+fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
+    for report in reports {
+        let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
+        output.print(report::human::render_findings(report.diagnostics, report.sources, &options));
     }
-    output.print(report::human::render(report.diagnostics, report.sources, &options));
-    if compiled.diagnostics.is_empty() {
-        output.print(no_findings_message(name, compiled));
+    output.print(inventory.table());
+    for path in &run.skipped {
+        output.print(report::human::skipped_line(&path.to_string_lossy()));
+    }
+    if !reports.is_empty() || run.skipped.is_empty() {
+        output.print(inventory.summary_line(reports));
+    }
+}
+
+/// Whoever names a spec knows its servers, so there is no table.
+fn print_specs(run: &CheckRun, reports: &[CheckReport<'_>], silenced: usize, output: &mut Output) {
+    for ((path, compiled), report) in run.results().zip(reports) {
+        let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
+        output.print(report::human::render(report.diagnostics, report.sources, &options));
+        if compiled.diagnostics.is_empty() {
+            output.print(no_findings_message(&path.to_string_lossy(), compiled));
+        }
+    }
+    for (layer, specs) in &run.specs.layers {
+        let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
+        output.print(report::human::checked_as_layer_line(&layer.to_string_lossy(), &specs));
+    }
+    if reports.len() > 1 {
+        output.print(report::human::total_line(reports));
+    }
+    if silenced > 0 {
+        output.print(format!("{} silenced\n", pluralize(silenced, "finding")));
     }
 }
 
@@ -175,7 +225,7 @@ fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if compiled.has_skipped_files {
+    if compiled.diagnostics.iter().any(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED) {
         return Exit::Unchecked;
     }
     let failed =
@@ -188,12 +238,6 @@ fn is_failing_level(level: Level, deny_warnings: bool) -> bool {
 }
 
 fn no_findings_message(name: &str, compiled: &Compiled) -> String {
-    if compiled.has_skipped_files {
-        return "only partly checked: a file was skipped\n".to_owned();
-    }
-    if compiled.version_note.is_some() {
-        return "no findings\n".to_owned();
-    }
     let Some(model) = &compiled.model else { return String::new() };
     let deployments = model.deployments.len() + model.memcached.len();
     let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()

@@ -1,6 +1,8 @@
 //! What to do about a diagnostic. Suggested settings stay typed, so that `report` can print them in the syntax of the
 //! input.
 
+use super::Span;
+
 /// One line of advice, printed as "TEXT: `SUGGESTION`".
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Help {
@@ -38,6 +40,13 @@ pub enum Suggestion {
 impl Suggestion {
     pub fn set(name: &str, value: impl Into<Literal>) -> Self {
         Suggestion::Set { name: name.to_owned(), value: value.into() }
+    }
+
+    pub(crate) fn has_number(&self) -> bool {
+        match self {
+            Suggestion::Set { value, .. } => value.to_toml().contains(|c: char| c.is_ascii_digit()),
+            Suggestion::SetSentinel { .. } => true,
+        }
     }
 }
 
@@ -102,4 +111,34 @@ pub enum Syntax {
     ServerFlags,
     /// `-t 4`
     MemcachedFlags,
+}
+
+/// How and where an existing server gets its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Notation {
+    pub syntax: Syntax,
+    pub layout: ArgLayout,
+    /// `None` if the finding points there already.
+    pub place: Option<SettingsPlace>,
+}
+
+/// How the arguments of a command are separated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ArgLayout {
+    /// `--hz 10`
+    Inline,
+    /// `"--hz", "10"`
+    FlowList,
+    /// One YAML list item on each line.
+    BlockList,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SettingsPlace {
+    /// Next to the setting that is written here.
+    Span(Span),
+    /// The variable in which an image takes flags.
+    Variable(&'static str),
+    /// The server has no settings yet.
+    Command,
 }

@@ -12,8 +12,8 @@ mod source;
 mod wording;
 
 pub(crate) use fix::{Applicability, Edit, Fix};
+pub(crate) use help::{ArgLayout, Literal, Notation, SettingsPlace, Syntax};
 pub use help::{Help, Suggestion};
-pub(crate) use help::{Literal, Syntax};
 pub use mapped::{MappedText, Provenance};
 pub(crate) use owner::Owner;
 pub(crate) use redact::{MASK, Redaction, clamp_span};
@@ -92,6 +92,10 @@ pub struct Diagnostic {
     pub owner: Option<Owner<String>>,
     /// The rule and span of an error that causes it. As long as that error exists, this finding is not reported.
     pub cause: Option<(&'static Rule, Span)>,
+    /// The index of the existing server that it is about, in its stack.
+    pub server: Option<usize>,
+    /// How to write its suggestions, if the file that it points into does not decide that.
+    pub notation: Option<Notation>,
 }
 
 impl Diagnostic {
@@ -114,6 +118,8 @@ impl Diagnostic {
             fix: None,
             owner: None,
             cause: None,
+            server: None,
+            notation: None,
         }
     }
 
@@ -127,7 +133,7 @@ impl Diagnostic {
     pub(crate) fn syntax(&self, sources: &Sources) -> Syntax {
         match self.location {
             Location::Server { syntax, .. } => syntax,
-            _ => sources.syntax(self.span()),
+            _ => self.notation.map_or_else(|| sources.syntax(self.span()), |notation| notation.syntax),
         }
     }
 

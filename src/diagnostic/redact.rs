@@ -1,10 +1,10 @@
 //! Hides secrets: by span in source excerpts, and by value in messages.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::diagnostic::{Source, SourceId, Sources, Span};
+use crate::diagnostic::{Source, SourceId, Sources, Span, Syntax};
 
 /// Replaces every secret, whatever its length.
 pub(crate) const MASK: &str = "•••";
@@ -12,6 +12,10 @@ pub(crate) const MASK: &str = "•••";
 /// The shortest secret, in bytes, that is also hidden in messages. Shorter ones would match ordinary words, and rules
 /// should not quote secrets anyway.
 const MIN_SECRET_BYTES: usize = 6;
+
+/// Words of our own messages that people also use as passwords.
+const COMMON_WORDS: &str = "passwords requirepass secrets default valkey memcached sentinel server master primary \
+                            replication cluster docker example";
 
 /// The secrets of one report.
 #[derive(Debug, Default)]
@@ -24,6 +28,7 @@ impl Redaction {
     /// Reads the secrets at these spans.
     pub(crate) fn new(sources: &Sources, secret_spans: &[Span]) -> Self {
         let mut redaction = Redaction::default();
+        let mut plain_words = BTreeSet::new();
         for span in secret_spans {
             let source = sources.get(span.source);
             let range = clamp_span(source, *span);
@@ -31,7 +36,15 @@ impl Redaction {
                 redaction.ranges.entry(span.source).or_default().push(range);
                 continue;
             }
-            redaction.add_secret(&source.text[range.clone()]);
+            let literal = &source.text[range.clone()];
+            let word = literal.trim_matches(['"', '\'']);
+            if source.syntax != Syntax::Spec
+                && word.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c))
+            {
+                plain_words.insert(word);
+            } else {
+                redaction.add_secret(literal);
+            }
             let inner = without_quotes(&source.text, range);
             if !inner.is_empty() {
                 redaction.ranges.entry(span.source).or_default().push(inner);
@@ -40,6 +53,7 @@ impl Redaction {
         for ranges in redaction.ranges.values_mut() {
             *ranges = merge(std::mem::take(ranges));
         }
+        redaction.add_plain_words(plain_words, sources);
         // The longest first: a secret may begin with another one.
         redaction.secrets.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
         redaction.secrets.dedup();
@@ -83,6 +97,26 @@ impl Redaction {
         }
         out.push_str(&source.text[from..range.end]);
         out
+    }
+
+    /// Sample passwords are often `password` or the name of the service. Masking a word that messages or the rest of the
+    /// file use anyway would garble the message and give the password away.
+    fn add_plain_words(&mut self, mut words: BTreeSet<&str>, sources: &Sources) {
+        words.retain(|word| {
+            word.len() >= MIN_SECRET_BYTES && !COMMON_WORDS.contains(&word.to_ascii_lowercase())
+        });
+        for id in self.ranges.keys() {
+            if words.is_empty() {
+                return;
+            }
+            let visible = self.redact_span(sources, Sources::span(*id, 0..sources.get(*id).text.len()));
+            for name in visible.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)) {
+                for word in name.split(['-', '_']).chain([name]) {
+                    words.remove(word);
+                }
+            }
+        }
+        self.secrets.extend(words.into_iter().map(str::to_owned));
     }
 
     /// Stores every form in which a message could quote a secret: as written, unescaped, and each line separately.

@@ -1,5 +1,6 @@
 //! Source files, and spans in them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -112,6 +113,11 @@ impl Source {
         Source { name, text, syntax: Syntax::Spec, map: None, line_starts }
     }
 
+    /// Whether it is text that was assembled from files.
+    pub(crate) fn is_mapped(&self) -> bool {
+        self.map.is_some()
+    }
+
     /// Line and column of a byte.
     pub fn line_column(&self, byte: u32) -> LineColumn {
         let line = self.line_starts.partition_point(|start| *start <= byte).max(1);
@@ -142,12 +148,23 @@ pub struct Sources {
     sources: Vec<Arc<Source>>,
     /// What readers know must not be printed, such as the values of a Secret.
     pub(crate) secret_spans: Vec<Span>,
+    /// The names of the variables that env files define.
+    pub(crate) confidential_variables: BTreeSet<String>,
 }
 
 impl Sources {
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
+        self.add_with_syntax(name, text, Syntax::Spec)
+    }
+
+    pub(crate) fn add_with_syntax(
+        &mut self,
+        name: impl Into<String>,
+        text: impl Into<String>,
+        syntax: Syntax,
+    ) -> SourceId {
         let id = SourceId(offset(self.sources.len()));
-        self.sources.push(Arc::new(Source::new(name.into(), text.into())));
+        self.sources.push(Arc::new(Source { syntax, ..Source::new(name.into(), text.into()) }));
         id
     }
 
@@ -181,15 +198,6 @@ impl Sources {
         Arc::make_mut(&mut self.sources[id.0 as usize]).name = name;
     }
 
-    /// Sets the syntax of all files.
-    #[must_use]
-    pub(crate) fn with_syntax(mut self, syntax: Syntax) -> Self {
-        for source in &mut self.sources {
-            Arc::make_mut(source).syntax = syntax;
-        }
-        self
-    }
-
     /// The syntax of the file that contains `span`, or else of the first file.
     pub(crate) fn syntax(&self, span: Option<Span>) -> Syntax {
         self.sources
@@ -208,12 +216,14 @@ impl Sources {
 
     /// The line on which a span begins.
     pub fn line(&self, span: Span) -> &str {
-        self.slice(self.line_span(span))
+        self.slice(self.line_span(span.shrink_to_start()))
     }
 
+    /// The whole lines that a span touches, without the last line break.
     pub(crate) fn line_span(&self, span: Span) -> Span {
         let source = self.get(span.source);
-        Self::span(span.source, source.line_range(source.line_column(span.start).line))
+        let line = |byte: u32| source.line_range(source.line_column(byte).line);
+        Self::span(span.source, line(span.start).start..line(span.end).end)
     }
 
     /// Where a span begins.

@@ -8,12 +8,14 @@ use std::path::Path;
 
 use super::FileError;
 use crate::diagnostic::{Sources, closest_match};
-use crate::servers::catalog::{self, Engine};
+use crate::import::InputFormat;
+use crate::import::format::{code_lines, extension, file_name, first_word, yaml_key};
+use crate::import::kind::{is_majority, is_server_config};
 use crate::spec::parse::parse;
 use crate::spec::{EXTENDS, FactsSpec, Spec, UNSET};
 
-/// The variables of `/etc/sysconfig/memcached`, the only environment file that is known to hold no secrets.
-const SYSCONFIG_VARIABLES: [&str; 5] = ["PORT", "USER", "MAXCONN", "CACHESIZE", "OPTIONS"];
+/// Commands that no start script does without.
+const SCRIPT_WORDS: [&str; 9] = ["exec", "set", "if", "for", "echo", "cat", "sed", "cp", "}"];
 
 /// Accepts layers, facts files and templates. `real_path` is `path` with its symlinks resolved.
 pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Result<(), FileError> {
@@ -44,45 +46,54 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
 
 /// Accepts redis.conf, sentinel.conf, ACL files, and memcached's options or sysconfig file.
 pub(super) fn expect_server_config(text: &str) -> Result<(), FileError> {
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let is_sysconfig =
-        |line: &str| line.split_once('=').is_some_and(|(name, _)| SYSCONFIG_VARIABLES.contains(&name));
-    if lines.clone().all(is_sysconfig) || is_majority(lines.map(is_config_line)) {
-        Ok(())
-    } else {
-        Err(FileError::UnexpectedContent("server configuration"))
-    }
+    is_server_config(text).then_some(()).ok_or(FileError::UnexpectedContent("server configuration"))
 }
 
-/// Whether more than half are true. An empty file passes.
-fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
-    recognized
-        .map(|is_known| if is_known { 1 } else { -1 })
-        .reduce(|a, b| a + b)
-        .is_none_or(|balance: i64| balance > 0)
+/// Accepts shell scripts, but not files that only set variables, because that is how credentials are passed to one.
+pub(super) fn expect_script(real_path: &Path, text: &str) -> Result<(), FileError> {
+    let is_assignment = |word: &str| word.contains('=') || ["export", "declare", "readonly"].contains(&word);
+    let mut commands = code_lines(text).map(first_word).filter(|word| !is_assignment(word));
+    let is_marked = text.starts_with("#!") || matches!(extension(real_path), "sh" | "bash");
+    let is_server =
+        |word: &str| ["-server", "-sentinel", "-cli", "memcached"].iter().any(|end| word.ends_with(end));
+    let is_script = commands.any(|word| is_marked || SCRIPT_WORDS.contains(&word) || is_server(word))
+        && (is_marked
+            || extension(real_path).is_empty()
+                && !file_name(real_path).starts_with('.')
+                && !text.starts_with('{'));
+    (is_script || code_lines(text).next().is_none())
+        .then_some(())
+        .ok_or(FileError::UnexpectedContent("a shell script"))
+}
+
+/// Accepts Compose files, Kubernetes objects, Dockerfiles and units, and YAML fragments that describe a container.
+pub(super) fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
+    let has_key = |keys: &[&str]| code_lines(text).filter_map(yaml_key).any(|key| keys.contains(&key));
+    let is_manifest = match InputFormat::detect(real_path, text) {
+        // These are recognized by little more than their name.
+        Some(InputFormat::Ansible | InputFormat::HelmValues | InputFormat::Conf) | None => {
+            matches!(extension(real_path), "yaml" | "yml")
+                && has_key(&[
+                    "services",
+                    "include",
+                    "image",
+                    "build",
+                    "extends",
+                    "op",
+                    "appVersion",
+                    "dependencies",
+                ])
+        }
+        Some(_) => true,
+    };
+    let is_empty = code_lines(text).next().is_none();
+    (is_manifest || is_empty).then_some(()).ok_or(FileError::UnexpectedContent("a manifest"))
 }
 
 /// Whether `key` is a top-level key of a spec or facts file. Typos match too, so that they can be reported later.
 fn is_spec_key(key: &str) -> bool {
     let fields = Spec::RECORD.fields.iter().chain(FactsSpec::RECORD.fields).map(|field| field.key);
     closest_match(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()
-}
-
-fn is_config_line(line: &str) -> bool {
-    let (name, value) = line.split_once([' ', '\t']).unwrap_or((line, ""));
-    if let Some(memcached_option) = name.strip_prefix("--").or(name.strip_prefix('-')) {
-        let is_single_letter = memcached_option.len() == 1;
-        let long_name = memcached_option.split('=').next().unwrap_or_default();
-        return is_single_letter || catalog::memcached::option(long_name).is_some();
-    }
-    // `port = 1` and `port: 1` are other formats.
-    if name.contains(['=', ':']) || value.trim_start().starts_with('=') {
-        return false;
-    }
-    let engines = [Engine::Redis, Engine::Valkey];
-    let known_names = engines.into_iter().flat_map(catalog::directives).map(|directive| directive.name);
-    engines.into_iter().any(|engine| catalog::directive(engine, name).is_some())
-        || closest_match(name, known_names.chain(["sentinel", "user"])).is_some()
 }
 
 #[cfg(test)]
@@ -105,17 +116,20 @@ mod tests {
     }
 
     #[test]
-    fn credential_files_are_not_server_configuration() {
+    fn credential_files_are_not_accepted_as_anything() {
         for text in [
             "hunter2\n",
             "-hunter2\n",
             "PORT=1\nUSER=app\nTOKEN=hunter2\n",
-            "export TOKEN=hunter2\n",
+            "#!/bin/sh\nexport TOKEN=hunter2\n",
+            "apiVersion: v1\nkind: Config\nusers:\n- user: {token: hunter2}\n",
             "port = 1\nuser = app\ntoken = hunter2\n",
             "port: 1\nuser: app\ntoken: hunter2\n",
             "-----BEGIN KEY-----\nhunter2\n-----END KEY-----\n",
         ] {
             assert!(expect_server_config(text).is_err(), "{text}");
+            assert!(expect_script(Path::new("a"), text).is_err(), "{text}");
+            assert!(expect_manifest(Path::new("a.yaml"), text).is_err(), "{text}");
         }
     }
 

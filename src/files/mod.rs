@@ -11,6 +11,7 @@ mod paths;
 mod reader;
 mod revision;
 mod secrets;
+mod walk;
 mod write;
 
 use std::fs::File;
@@ -21,6 +22,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use paths::reject_checkout_symlinks;
 pub(crate) use reader::{AccessPolicy, ConfinedReader, is_stdin};
 pub(crate) use secrets::{LocalSecrets, write_secrets};
+pub(crate) use walk::Excludes;
 pub(crate) use write::{check_can_create, check_can_overwrite, rewrite_files, write_atomic};
 
 /// Several times the size of a spec with 10,000 nodes.
@@ -42,6 +44,8 @@ pub(crate) enum FileError {
     SymlinkLoop,
     #[error("it is not a regular file")]
     NotRegular,
+    #[error("its `.gitignore` is too large, or not a regular file")]
+    UnsafeGitignore,
     #[error("it is larger than {} MiB", MAX_FILE_BYTES >> 20)]
     TooLarge,
     #[error("it is not UTF-8 text (byte {})", .0.utf8_error().valid_up_to())]

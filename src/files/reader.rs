@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 
 use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
 
-use super::content::{expect_server_config, expect_spec_file};
+use super::content::{expect_manifest, expect_script, expect_server_config, expect_spec_file};
 use super::revision::{GitTree, split_revision};
 use super::{
     FileError, MAX_FILE_BYTES, O_NONBLOCK, paths, read_limited, read_regular, reject_checkout_symlinks,
@@ -116,6 +116,11 @@ impl ConfinedReader {
     /// The name of an input in diagnostics.
     pub(crate) fn input_name(input: &Path) -> &Path {
         if is_stdin(input) { Path::new(STDIN_NAME) } else { input }
+    }
+
+    /// Whether a path is a directory in the working tree.
+    pub(crate) fn is_dir(&self, path: &Path) -> bool {
+        self.revision.is_none() && path != Path::new(STDIN_NAME) && path.is_dir()
     }
 
     /// Serves a generated spec as if it came from standard input, and returns the name to read it by.
@@ -272,9 +277,11 @@ impl RepositoryFiles for ServerConfigReader<'_> {
                 "the included files are larger than {limit} MiB in total"
             )));
         }
-        let check_content = |_: &Path, text: &str| match kind {
+        let check_content = |real_path: &Path, text: &str| match kind {
             FileKind::ServerConfig => expect_server_config(text),
-            FileKind::Script | FileKind::Manifest | FileKind::Confidential => Ok(()),
+            FileKind::Script => expect_script(real_path, text),
+            FileKind::Manifest => expect_manifest(real_path, text),
+            FileKind::Confidential => Ok(()),
         };
         let text = self.reader.read_text(path, check_content).map_err(|error| match error {
             _ if error.is_not_found() => ReadError::NotFound,

@@ -1,9 +1,27 @@
 //! Detects the type of a configuration file from its path and content.
 
-use std::ffi::OsStr;
 use std::path::Path;
 
-use crate::servers::text::conf::{ConfDirective, ConfDoc};
+use super::format::{code_lines, extension, file_name, first_word, mentions_server};
+use crate::diagnostic::closest_match;
+use crate::servers::catalog::{self, Engine};
+
+/// The variables of `/etc/sysconfig/memcached`, the only environment file that is known to hold no secrets.
+const SYSCONFIG_VARIABLES: [&str; 5] = ["PORT", "USER", "MAXCONN", "CACHESIZE", "OPTIONS"];
+/// Directives that no other program has, by their beginning.
+const DISTINCTIVE_PREFIXES: [&str; 10] = [
+    "maxmemory",
+    "appendonly",
+    "appendfsync",
+    "requirepass",
+    "replicaof",
+    "slaveof",
+    "dbfilename",
+    "cluster-enabled",
+    "protected-mode",
+    "sentinel monitor",
+];
+const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigKind {
@@ -18,45 +36,101 @@ pub enum ConfigKind {
 }
 
 impl ConfigKind {
-    /// Returns `None` for a spec.
+    /// Returns `None` for a spec, and for the configuration of any other program.
     pub fn detect(path: &Path, text: &str) -> Option<ConfigKind> {
-        let is_spec = |extension: &OsStr| extension == "toml" || extension == "json";
-        if path.extension().is_some_and(is_spec) {
-            return None;
-        }
-        let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let Some(first) = lines.next() else { return path.extension().map(|_| ConfigKind::Server) };
-        // A spec starts with a key or a table header. Sysconfig variables are upper case.
-        let key = first.split_once('=').map(|(key, _)| key.trim_end());
-        if first.starts_with(['[', '{']) {
-            return None;
-        }
-        if let Some(key) = key.filter(|key| !key.contains([' ', '\t'])) {
-            let is_variable = key.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
-            if is_variable || key.starts_with('-') {
-                return Some(ConfigKind::Memcached);
-            }
-            path.extension().filter(|extension| *extension == "conf")?;
-        }
-        if first.starts_with('-')
-            || text.lines().any(|line| line.starts_with("-m ") || line.starts_with("-p "))
-        {
+        let (name, lines) = (file_name(path), || code_lines(text).map(str::trim));
+        let is_conf = extension(path) == "conf";
+        if name.contains("memcached") && lines().any(|line| line.starts_with("CACHESIZE=")) {
             return Some(ConfigKind::Memcached);
         }
-        let doc = ConfDoc::parse(text);
-        let mut directives = doc.directives().map(|(_, line)| line).peekable();
-        let is_monitor = |line: &ConfDirective| {
-            line.has_name("sentinel")
-                && line.args.first().is_some_and(|arg| arg.to_string_lossy() == "monitor")
+        let is_recognized = match extension(path) {
+            "toml" | "json" => false,
+            extension if lines().next().is_none() => is_conf || extension == "acl",
+            _ => is_server_config(text) || is_conf && is_malformed_config(path, text),
         };
-        let has_sentinel_path =
-            path.iter().rev().take(2).any(|part| part.to_string_lossy().contains("sentinel"));
-        if has_sentinel_path || doc.directives().any(|(_, line)| is_monitor(line)) {
-            return Some(ConfigKind::Sentinel);
+        if !is_recognized {
+            return None;
         }
-        let only_users = directives.peek().is_some() && directives.all(|line| line.has_name("user"));
-        Some(if only_users { ConfigKind::Acl } else { ConfigKind::Server })
+        let is_named = |line: &str, name: &str| first_word(line).eq_ignore_ascii_case(name);
+        let is_monitor =
+            |line: &str| is_named(line, "sentinel") && line.split_whitespace().nth(1) == Some("monitor");
+        let options = lines().filter(|line| is_sysconfig_line(line) || line.starts_with('-')).count();
+        Some(if options > 0 && 2 * options >= lines().count() {
+            ConfigKind::Memcached
+        } else if !is_conf && lines().all(|line| is_named(line, "user")) || extension(path) == "acl" {
+            ConfigKind::Acl
+        } else if lines().any(is_monitor) || name.contains("sentinel") && !lines().any(is_data_setting) {
+            ConfigKind::Sentinel
+        } else {
+            ConfigKind::Server
+        })
     }
+}
+
+/// Whether most lines are those of a redis.conf, a sentinel.conf, an ACL file, or memcached's options or sysconfig file.
+pub(crate) fn is_server_config(text: &str) -> bool {
+    let lines = code_lines(text.trim_start_matches('\u{feff}')).map(str::trim);
+    // collectd's plugin blocks consist of `Port`, `Timeout` and the like.
+    let has_blocks = lines.clone().any(|line| line.starts_with("</"));
+    lines.clone().all(is_sysconfig_line) || !has_blocks && is_majority(lines.map(is_config_line))
+}
+
+/// Whether a file is meant for a server, although most of its lines are wrong, as in `maxmemory=1gb`.
+fn is_malformed_config(path: &Path, text: &str) -> bool {
+    let is_evidence = |line: &str| {
+        DISTINCTIVE_PREFIXES.iter().any(|prefix| line.starts_with(prefix))
+            || has_server_name(path) && is_config_line(line)
+    };
+    code_lines(text).any(is_evidence) && !code_lines(text).any(|line| line.starts_with(['[', '<', '}']))
+}
+
+/// Whether more than half are true. An empty file passes.
+pub(crate) fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
+    recognized
+        .map(|is_known| if is_known { 1 } else { -1 })
+        .reduce(|a, b| a + b)
+        .is_none_or(|balance: i64| balance > 0)
+}
+
+/// Whether the name of a file or of its directory suggests a server.
+pub(crate) fn has_server_name(path: &Path) -> bool {
+    path.iter().rev().take(2).any(|part| mentions_server(part.as_encoded_bytes()))
+        || file_name(path).contains("sentinel")
+}
+
+pub(crate) fn is_distinctive_line(line: &str) -> bool {
+    let is_acl_user = line.starts_with("user ") && line.contains(" +@");
+    is_acl_user || DISTINCTIVE_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) && is_config_line(line)
+}
+
+pub(crate) fn is_directive(name: &str) -> bool {
+    name == "sentinel" || ENGINES.into_iter().any(|engine| catalog::directive(engine, name).is_some())
+}
+
+fn is_data_setting(line: &str) -> bool {
+    ["replicaof", "slaveof", "appendonly", "maxmemory", "save"].contains(&first_word(line))
+}
+
+fn is_sysconfig_line(line: &str) -> bool {
+    line.split_once('=').is_some_and(|(name, _)| SYSCONFIG_VARIABLES.contains(&name))
+}
+
+fn is_config_line(line: &str) -> bool {
+    let (name, value) = line.split_once([' ', '\t']).unwrap_or((line, ""));
+    if let Some(memcached_option) = name.strip_prefix("--").or(name.strip_prefix('-')) {
+        let is_short = memcached_option.trim_end_matches(|c: char| c.is_ascii_digit()).len() == 1;
+        let long_name = memcached_option.split('=').next().unwrap_or_default();
+        return is_short || name == "-vv" || catalog::memcached::option(long_name).is_some();
+    }
+    // `port = 1`, `port: 1` and `user nginx;` are other formats.
+    if name.contains(['=', ':', '['])
+        || value.trim_start().starts_with('=')
+        || value.ends_with([';', '{']) && name != "requirepass"
+    {
+        return false;
+    }
+    let known_names = ENGINES.into_iter().flat_map(catalog::directives).map(|directive| directive.name);
+    is_directive(name) || closest_match(name, known_names.chain(["sentinel", "user"])).is_some()
 }
 
 #[cfg(test)]
@@ -69,6 +143,8 @@ mod tests {
         for (path, text, kind) in [
             ("redis.conf", "# Redis\n\nport 6379\n", Some(ConfigKind::Server)),
             ("-", "maxmemory 1gb", Some(ConfigKind::Server)),
+            ("sentinel/redis.conf", "port 6379\n", Some(ConfigKind::Server)),
+            ("security.conf", "user default off\n", Some(ConfigKind::Server)),
             ("empty.conf", "", Some(ConfigKind::Server)),
             ("-", "port 26379\nsentinel monitor m 10.0.0.1 6379 2\n", Some(ConfigKind::Sentinel)),
             ("-", "user default off\nuser a on >b ~* +@all\n", Some(ConfigKind::Acl)),

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
+use super::format::code_lines;
 use super::{ExistingServer, InputFormat, readers};
-use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span};
+use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
 use crate::spec::{FileReader, MemoryFiles};
 
 /// Servers whose files belong together, such as those of one Compose project.
@@ -95,11 +96,16 @@ impl<'a> Loader<'a> {
         readers::read(format, &[input], self)
     }
 
+    /// The servers in files that belong together.
+    pub(crate) fn read_group(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
+        readers::read(format, inputs, self)
+    }
+
     /// Registers a file that the caller has read.
     pub(crate) fn add(&mut self, path: &Path, text: &str) -> InputFile {
         let path = normalize(path);
         let text = self.loaded.entry(path.clone()).or_insert_with(|| {
-            let id = self.sources.add(path.to_string_lossy(), text);
+            let id = self.sources.add_with_syntax(path.to_string_lossy(), text, Syntax::RedisConf);
             self.sources.mapped(Sources::span(id, 0..text.len()))
         });
         InputFile { text: text.clone(), path }
@@ -116,6 +122,9 @@ impl<'a> Loader<'a> {
         let path = normalize(path);
         if kind == FileKind::Confidential {
             let text = MappedText::new(self.files.read_as(&path, kind)?, reference, Provenance::Confidential);
+            let names =
+                code_lines(&text).filter_map(|line| line.split_once('=')?.0.split_whitespace().last());
+            self.sources.confidential_variables.extend(names.map(str::to_owned));
             return Ok(InputFile { path, text });
         }
         match self.loaded.get(&path) {
@@ -130,7 +139,7 @@ impl<'a> Loader<'a> {
 }
 
 /// Removes `.` and `..` without looking at the file system.
-pub(super) fn normalize(path: &Path) -> PathBuf {
+pub(crate) fn normalize(path: &Path) -> PathBuf {
     let mut normalized = PathBuf::new();
     for component in path.components() {
         match component {

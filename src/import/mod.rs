@@ -6,8 +6,8 @@
 //! ```
 #![allow(dead_code)]
 
-mod format;
-mod kind;
+pub(crate) mod format;
+pub(crate) mod kind;
 mod loader;
 mod process;
 mod readers;
@@ -15,14 +15,16 @@ mod server;
 mod to_spec;
 mod unknown;
 mod unknown_values;
+mod unsupported;
 mod yaml;
 
 pub use format::InputFormat;
 pub use kind::ConfigKind;
 pub use loader::Stack;
-pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles};
+pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
 pub(crate) use readers::compose::compose_projects;
 pub(crate) use readers::live::server_files_from_state;
 pub use server::ExistingServer;
 pub(crate) use to_spec::*;
 pub use unknown::{Unknown, UnknownScope};
+pub(crate) use unsupported::UnsupportedFormat;

@@ -1,14 +1,15 @@
 //! Turns a path from the command line into a spec or into the configuration of existing servers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::discover::{Discovery, discover};
 use super::existing::check_stack;
 use super::fix::{self, EditedFile};
 use super::import::import;
 use super::{Compiled, compile, compile_modified};
 use crate::diagnostic::Edit;
-use crate::files::{self, AccessPolicy, ConfinedReader, FileError};
+use crate::files::{self, AccessPolicy, ConfinedReader, Excludes};
 use crate::import::{ExistingServer, Loader, Stack};
 use crate::model::placement::repin;
 use crate::servers::catalog::Release;
@@ -34,28 +35,11 @@ impl Input {
     /// Reads an input of any kind.
     pub(crate) fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
         let mut input = Input::spec(path, policy);
-        let has_spec_extension =
-            path.extension().is_some_and(|extension| extension == "toml" || extension == "json");
-        match input.reader.read_config_input(&input.name) {
-            Ok(text) => input.parse_servers(&text),
-            Err(error @ FileError::UnexpectedContent(_)) if !has_spec_extension => {
-                return Err(input.read_error(error));
-            }
-            // Compiling it as a spec either succeeds or reports the error as a diagnostic.
-            Err(_) => {}
+        let found = discover(&input.reader, &[path.to_owned()], &Excludes::default());
+        if found.named_specs.is_empty() {
+            input.stack = merge_stacks(found, &input.reader, &[path.to_owned()])?;
         }
         Ok(input)
-    }
-
-    fn parse_servers(&mut self, text: &str) {
-        let files = self.reader.server_config_reader();
-        let mut loader = Loader::new(&files);
-        let servers = loader.read_input(&self.name, text);
-        self.stack = loader.finish(servers);
-    }
-
-    fn read_error(&self, error: impl std::fmt::Display) -> String {
-        format!("cannot read {}: {error}", self.name.display())
     }
 
     pub(crate) fn compile(&self, today: Date) -> Compiled {
@@ -69,16 +53,6 @@ impl Input {
                 repin(&mut cluster.value);
             }
         })
-    }
-
-    /// Checks the spec or each of the servers, and returns the results with their display names.
-    pub(crate) fn check(&self, release: Option<Release>, today: Date) -> Vec<(PathBuf, Compiled)> {
-        if self.stack.servers.is_empty() {
-            let mut compiled = self.compile(today);
-            compiled.check_custom_templates();
-            return vec![(self.name.clone(), compiled)];
-        }
-        vec![(self.name.clone(), check_stack(&self.stack, release, today))]
     }
 
     /// Imports a spec from the servers, for [`Self::compile`] and [`Self::edit`] to use.
@@ -95,16 +69,43 @@ impl Input {
     }
 }
 
-/// Reads inputs that must all configure servers.
+/// Reads the servers in files and directories as one stack. Fails if there are paths, but no servers.
 pub(crate) fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, String> {
-    let reader = ConfinedReader::for_inputs(paths, policy);
+    read_stack_with(&ConfinedReader::for_inputs(paths, policy), paths)
+}
+
+pub(crate) fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+    merge_stacks(discover(reader, paths, &Excludes::default()), reader, paths)
+}
+
+fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+    if let Some(error) = found.errors.into_iter().next() {
+        return Err(error);
+    }
+    if let Some(spec) = found.named_specs.first() {
+        return Err(format!("{} is not the configuration of a server", spec.display()));
+    }
+    // Spans must refer to one set of sources, so the groups are read again.
     let files = reader.server_config_reader();
-    let (mut loader, mut servers) = (Loader::new(&files), Vec::new());
-    for path in paths.iter().map(|path| ConfinedReader::input_name(path)) {
-        let text = reader
-            .read_config_input(path)
-            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-        servers.extend(loader.read_input(path, &text));
+    let (mut loader, mut servers, mut seen) = (Loader::new(&files), Vec::new(), BTreeSet::new());
+    for (group, _) in found.stacks {
+        let mut more = group.read_into(&mut loader);
+        more.retain(|server| !seen.contains(&server.declaration));
+        seen.extend(more.iter().map(|server| server.declaration.clone()));
+        servers.extend(more);
+    }
+    for file in &found.unread {
+        loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));
+    }
+    if servers.is_empty() && !paths.is_empty() {
+        let names: Vec<_> =
+            paths.iter().map(|path| ConfinedReader::input_name(path).to_string_lossy()).collect();
+        let reason = loader.diagnostics.iter().next().map(|diagnostic| format!(": {}", diagnostic.title));
+        return Err(format!(
+            "no Redis, Valkey or memcached server found in {}{}",
+            names.join(", "),
+            reason.unwrap_or_default()
+        ));
     }
     Ok(loader.finish(servers))
 }

@@ -1,8 +1,10 @@
 //! Each command's steps in order, starting with [`compile`]: load, decode, lower, check, apply lint levels. Nothing here
 //! parses arguments or prints.
 
+pub(crate) mod check;
 pub(crate) mod clock;
 pub(crate) mod compare;
+mod discover;
 pub(crate) mod drift;
 pub mod example;
 pub mod existing;
@@ -13,13 +15,14 @@ pub(crate) mod layers;
 pub(crate) mod live_import;
 mod locate;
 pub(crate) mod measure;
+mod silence;
 pub(crate) mod upgrade;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::check::{self, Checked};
-use crate::diagnostic::{Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, builtin};
+use crate::check::{Checked, apply_lints};
+use crate::diagnostic::{Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, Syntax, builtin};
 use crate::files::AccessPolicy;
 use crate::model::{self, Model};
 use crate::render::{self, RenderError};
@@ -36,10 +39,8 @@ pub struct Compiled {
     pub model: Option<Model>,
     /// Whether the main file could not be read.
     pub unreadable: bool,
-    /// Whether the configuration of an existing server refers to a file that was skipped because it may hold secrets.
-    pub has_skipped_files: bool,
-    /// If this is the configuration of an existing server: the version that it was checked for.
-    pub version_note: Option<String>,
+    /// The findings that a comment or `--allow` has silenced.
+    pub silenced: Diagnostics,
     /// The existing servers that were checked. Empty for a spec.
     pub servers: Vec<existing::CheckedServer>,
     /// The spans of passwords in the configuration of an existing server.
@@ -97,14 +98,17 @@ impl Compiled {
             diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
         };
         let mut spans: Vec<Span> = self.diagnostics.iter().chain(extra.iter()).filter_map(secret).collect();
-        spans.extend(&self.password_spans);
+        for span in &self.password_spans {
+            spans.extend(locate::passwords::as_written(&self.sources.mapped(*span), &self.sources));
+        }
+        spans.extend(&self.sources.secret_spans);
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
         let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
         let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
         for (id, source) in self.sources.with_ids() {
             let is_template = templates.iter().any(|file| file.source == id);
-            if self.version_note.is_some() {
-                spans.extend(secrets::secret_spans_in_conf(id, source));
+            if source.syntax != Syntax::Spec {
+                spans.extend(locate::passwords::in_source(id, &self.sources));
             } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
                 spans.push(Sources::span(id, 0..source.text.len()));
             } else if !is_template {
@@ -169,16 +173,24 @@ fn compile_layers(
     // The layers are no longer needed, and take a lot of memory for a large fleet.
     drop(layers.root);
     if let Some(model) = &model {
-        diagnostics.append(check::check(model));
+        diagnostics.append(crate::check::check(model));
         diagnostics.append(render::check_templates(model));
-        check::apply_lints(model, today, &mut diagnostics);
+        apply_lints(model, today, &mut diagnostics);
     }
-    Compiled {
+    let mut compiled = Compiled {
         sources: layers.sources,
-        diagnostics: merge_duplicates(diagnostics),
+        diagnostics,
         model,
         unreadable: layers.main_file_unreadable,
         ..Compiled::default()
+    };
+    if !layers.is_imported {
+        silence::silence_in_spec(&mut compiled);
+    }
+    Compiled {
+        diagnostics: merge_duplicates(compiled.diagnostics),
+        silenced: merge_duplicates(compiled.silenced),
+        ..compiled
     }
 }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use unicode_width::UnicodeWidthChar;
 
-use crate::diagnostic::{MASK, Source};
+use crate::diagnostic::{MASK, Source, Syntax};
 
 const MAX_LINE_WIDTH: usize = 200;
 /// How much of a wider line is shown before the mark.
@@ -38,7 +38,11 @@ impl Excerpt {
         let mut text = String::new();
         let mut lines = BTreeMap::new();
         for number in first_line..=last_line {
-            if marks.iter().any(|mark| mark.needs_line(number)) {
+            let is_marked = |mark: &MarkedRange| (mark.lines.start..=mark.lines.end).contains(&number);
+            if source.syntax != Syntax::Spec && !marks.iter().any(is_marked) {
+                // In other formats, a line between two marks can hold a secret that we do not recognize.
+                text.push_str(ELLIPSIS);
+            } else if marks.iter().any(|mark| mark.needs_line(number)) {
                 let content = source.line_range(number);
                 let focus = focus(&marks, number, &content);
                 let line = SourceLine { text: &source.text, content, hidden };

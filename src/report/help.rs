@@ -1,13 +1,47 @@
 //! Prints help, with its suggestions in the syntax of the input.
 
-use crate::diagnostic::{Help, Literal, Suggestion, Syntax, quoted_list};
+use crate::diagnostic::{
+    ArgLayout, Diagnostic, Help, Literal, SettingsPlace, Sources, Suggestion, Syntax, quoted_list,
+};
+use crate::escape::string_literal;
 use crate::servers::catalog::memcached::{self, OptionSyntax};
-use crate::servers::text::conf::write_directive;
+use crate::servers::text::conf::{ConfDoc, write_directive};
 
 pub(crate) fn render(help: &Help, syntax: Syntax) -> String {
     let Some(suggestion) = &help.suggestion else { return help.text.clone() };
     let lines = setting(suggestion, syntax);
     format!("{}: {}", help.text, quoted_list(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+}
+
+/// Like [`render`], in the notation of the server that the diagnostic is about.
+pub(super) fn render_for(help: &Help, diagnostic: &Diagnostic, sources: &Sources) -> String {
+    let Some((suggestion, notation)) = help.suggestion.as_ref().zip(diagnostic.notation) else {
+        return render(help, diagnostic.syntax(sources));
+    };
+    let lines = setting(suggestion, notation.syntax);
+    let items = || lines.iter().flat_map(|line| list_items(line));
+    let snippets = match notation.layout {
+        ArgLayout::Inline => lines.clone(),
+        ArgLayout::FlowList => vec![items().collect::<Vec<_>>().join(", ")],
+        ArgLayout::BlockList => items().map(|item| format!("- {item}")).collect(),
+    };
+    let place = match notation.place {
+        Some(SettingsPlace::Span(span)) => {
+            let position = sources.locate(span);
+            format!(" (its settings are at {}:{})", position.file, position.start.line)
+        }
+        Some(SettingsPlace::Variable(name)) => format!(" in the variable `{name}`"),
+        Some(SettingsPlace::Command) => " in the server's command".to_owned(),
+        None => String::new(),
+    };
+    format!("{}: {}{place}", help.text, quoted_list(&snippets.iter().map(String::as_str).collect::<Vec<_>>()))
+}
+
+/// A flag and its arguments as YAML or JSON strings.
+fn list_items(flag: &str) -> Vec<String> {
+    let doc = ConfDoc::parse(flag);
+    let words = doc.directives().flat_map(|(_, line)| std::iter::once(&line.name).chain(&line.args));
+    words.map(|word| string_literal(&word.to_string_lossy())).collect()
 }
 
 /// The lines or flags to write.

@@ -27,13 +27,21 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
     if diagnostics.is_empty() {
         return String::new();
     }
+    render_findings(diagnostics, sources, options) + &summary(diagnostics, sources)
+}
+
+/// Like [`render`], without the summary.
+pub(crate) fn render_findings(
+    diagnostics: &Diagnostics,
+    sources: &Sources,
+    options: &PrintOptions,
+) -> String {
     let printer = DiagnosticPrinter::new(sources, options);
     let mut out = String::new();
     for diagnostic in diagnostics.iter() {
         out.push_str(&printer.message(diagnostic));
         out.push_str("\n\n");
     }
-    out.push_str(&summary(diagnostics, sources));
     out
 }
 
@@ -109,6 +117,10 @@ pub(crate) fn checked_as_layer_line(name: &str, specs: &[Cow<'_, str>]) -> Strin
     )
 }
 
+pub(crate) fn skipped_line(name: &str) -> String {
+    format!("{}: skipped, no Redis, Valkey or memcached server found in it\n", escape_controls_inline(name))
+}
+
 /// The line below the reports of several specs. A diagnostic in a layer that they share counts once.
 pub(crate) fn total_line(reports: &[CheckReport<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
@@ -147,7 +159,7 @@ impl<'a> DiagnosticPrinter<'a> {
         diagnostic
             .help
             .iter()
-            .map(|help| self.sanitize(&super::help::render(help, diagnostic.syntax(self.sources))))
+            .map(|help| self.sanitize(&super::help::render_for(help, diagnostic, self.sources)))
             .chain(fix)
             .collect()
     }

@@ -3,10 +3,12 @@
 
 use serde::Serialize;
 
+use super::inventory::Inventory;
 use super::{LevelCounts, PrintOptions};
 use crate::diagnostic::{
     Applicability, Diagnostic, Diagnostics, Fix, Location, Redaction, Sources, Span, clamp_span,
 };
+use crate::pipeline::check::ServerRow;
 use crate::spec::edits::{self, TextEdit};
 
 pub(crate) const FORMAT: &str = "cachewright.findings";
@@ -23,12 +25,12 @@ pub struct CheckReport<'a> {
 
 /// Writes the document for one spec. Ignores [`PrintOptions::color`].
 pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
-    render_all(&[CheckReport { diagnostics, sources, redact: options.redact }], &[])
+    render_all(&[CheckReport { diagnostics, sources, redact: options.redact }], &[], &Inventory::default())
 }
 
 /// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A diagnostic in a layer
 /// that several specs extend appears once for each.
-pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> String {
+pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>], inventory: &Inventory) -> String {
     let counts = reports.iter().map(|report| LevelCounts::new(report.diagnostics));
     let (errors, warnings) = counts
         .fold((0, 0), |(errors, warnings), counts| (errors + counts.errors, warnings + counts.warnings));
@@ -37,7 +39,8 @@ pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> Str
         version: VERSION,
         findings: all_diagnostics(reports),
         fixed: all_diagnostics(fixed),
-        summary: CheckSummaryJson { errors, warnings },
+        servers: inventory.servers.iter().map(ServerJson::from).collect(),
+        summary: CheckSummaryJson { errors, warnings, silenced: inventory.silenced },
     };
     to_pretty_json(&document)
 }
@@ -66,6 +69,7 @@ struct CheckDocument {
     version: u32,
     findings: Vec<DiagnosticJson>,
     fixed: Vec<DiagnosticJson>,
+    servers: Vec<ServerJson>,
     summary: CheckSummaryJson,
 }
 
@@ -73,6 +77,36 @@ struct CheckDocument {
 struct CheckSummaryJson {
     errors: usize,
     warnings: usize,
+    silenced: usize,
+}
+
+#[derive(Serialize)]
+struct ServerJson {
+    name: String,
+    copies: usize,
+    engine: Option<&'static str>,
+    version: Option<String>,
+    version_assumed: bool,
+    file: String,
+    line: usize,
+    coverage: &'static str,
+    unknown: Vec<String>,
+}
+
+impl From<&ServerRow> for ServerJson {
+    fn from(row: &ServerRow) -> Self {
+        ServerJson {
+            name: row.name.clone(),
+            copies: row.copies,
+            engine: row.release.map(|release| release.engine.name()),
+            version: row.release.map(|release| release.versions.to_string()),
+            version_assumed: row.is_release_assumed,
+            file: row.file.clone(),
+            line: row.line,
+            coverage: row.coverage.into(),
+            unknown: row.unknown.iter().cloned().collect(),
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -154,7 +188,7 @@ impl SpanResolver<'_> {
             help: diagnostic
                 .help
                 .iter()
-                .map(|help| self.text(&super::help::render(help, diagnostic.syntax(self.sources))))
+                .map(|help| self.text(&super::help::render_for(help, diagnostic, self.sources)))
                 .collect(),
             notes: diagnostic.notes.iter().map(|note| self.text(note)).collect(),
             fix: None,

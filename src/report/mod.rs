@@ -12,6 +12,7 @@ pub(crate) mod graph;
 mod grouping;
 pub(crate) mod help;
 pub mod human;
+pub mod inventory;
 pub mod json;
 mod messages;
 pub(crate) mod placement;

@@ -82,7 +82,7 @@ fn is_separator(c: char) -> bool {
 }
 
 /// Ignores prefixes, as in `--requirepass` and `config.requirepass`.
-fn is_secret_directive(word: &str) -> bool {
+pub(crate) fn is_secret_directive(word: &str) -> bool {
     let word = word.to_ascii_lowercase();
     key_index().secret_directives.iter().any(|name| word.ends_with(name))
 }

@@ -22,6 +22,7 @@ mod observed_values;
 mod output;
 mod rendered_examples;
 mod report;
+mod repository;
 mod schema;
 mod secret_leaks;
 mod templates;

@@ -410,6 +410,10 @@ mod json {
         let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
         let mut fields = Vec::new();
         collect(&serde_json::from_str(&text).unwrap(), &mut fields);
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+        let with_servers =
+            crate::support::cli::run_in(root, &["check", "--format=json", "examples/minimal.toml"]);
+        collect(&serde_json::from_str(&with_servers.out).unwrap(), &mut fields);
         fields.sort();
         fields.dedup();
         let mut documented: Vec<String> = doc

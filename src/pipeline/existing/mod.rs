@@ -52,7 +52,6 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
     let mut all = Compiled {
         sources: stack.sources.clone(),
         diagnostics: stack.diagnostics.clone(),
-        version_note: Some(String::new()),
         ..Compiled::default()
     };
     for Copies { indexes, result } in &checked {
@@ -64,7 +63,7 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         all.diagnostics.extend(partial::diagnostic(&row));
         all.servers.push(row);
     }
-    super::locate::move_to_real_files(&mut all);
+    super::locate::move_to_real_files(&mut all, stack);
     all
 }
 
@@ -135,7 +134,6 @@ pub(super) fn compile_for_release(
     Compiled {
         sources: sources.clone(),
         diagnostics: super::merge_duplicates(diagnostics),
-        version_note: Some(String::new()),
         model,
         password_spans,
         servers: vec![row],

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Checkout, SECRET, SECRET_FILES, SPEC, spec_with_template};
-use crate::support::cli::BINARY;
+use crate::support::cli::{BINARY, stdout_and_stderr};
 
 #[test]
 fn a_template_cannot_be_a_symlink_to_a_secret() {
@@ -210,4 +210,36 @@ fn repeated_includes_are_limited_in_total() {
     checkout.write("large.conf", &"#".repeat(3 << 20));
     checkout.write("redis.conf", &"include large.conf\n".repeat(7));
     checkout.assert_prints("check redis.conf --version 7.2", 0, "16 MiB in total");
+}
+
+#[test]
+fn a_secret_cannot_pose_as_a_script_or_a_manifest() {
+    let checkout = Checkout::new();
+    for (name, _) in SECRET_FILES {
+        for keys in [
+            format!("volumes: ['./{name}:/a.sh'], command: sh /a.sh"),
+            format!("volumes: ['./{name}:/a'], command: sh -c '. /a; redis-server --hz $$DEPLOY'"),
+            format!("volumes: ['./{name}:/a'], command: sh -c 'redis-server --hz $$(cat /a)'"),
+            format!("volumes: ['./{name}:/a'], command: sh -c '$$(cat /a)'"),
+            format!("env_file: {name}, command: sh -c 'redis-server --$$DEPLOY 1'"),
+            format!("extends: {{file: {name}, service: deploy}}"),
+            format!("build: {{dockerfile: {name}}}"),
+        ] {
+            checkout.write("compose.yml", &format!("services:\n  kv: {{image: 'redis:7.4', {keys}}}\n"));
+            let output = stdout_and_stderr(&checkout.command("", "check").output().unwrap());
+            assert!(output.contains("compose.yml") && !output.contains("c4n4ry"), "{keys}\n{output}");
+        }
+    }
+}
+
+#[test]
+fn a_walk_stays_in_the_checkout_and_ends() {
+    let checkout = Checkout::new();
+    checkout.write("../other/redis.conf", &format!("hz {SECRET}\n"));
+    checkout.symlink("link", "../other");
+    checkout.assert_prints("check", 0, "no Redis");
+    checkout.assert_prints("check link", 2, "it is outside");
+    assert!(checkout.call_mcp("", "check", &json!({ "path": ".." })).contains("it is outside"));
+    checkout.symlink("a/.gitignore", "/dev/zero");
+    checkout.assert_prints("check", 3, "not a regular file");
 }

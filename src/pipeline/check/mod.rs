@@ -1,0 +1,112 @@
+//! The steps of `check`: find the inputs, check each, and drop repeated and allowed findings.
+
+mod inventory;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+pub(crate) use self::inventory::{Coverage, ServerRow};
+use super::discover::{UnreadFile, discover};
+use super::existing::check_stack;
+use super::layers::{SplitInputs, split_layers};
+use super::{Compiled, compile, silence};
+use crate::diagnostic::{Diagnostic, Rule};
+use crate::files::{ConfinedReader, Excludes};
+use crate::import::format::mentions_server;
+use crate::servers::catalog::Release;
+use crate::spec::Date;
+
+pub(crate) struct CheckOptions<'a> {
+    pub release: Option<Release>,
+    pub excludes: Excludes,
+    pub allowed_rules: &'a [&'static Rule],
+    pub today: Date,
+}
+
+/// The results for all inputs.
+pub(crate) struct CheckRun {
+    pub specs: SplitInputs,
+    /// Each with the path of its first file.
+    pub stacks: Vec<(PathBuf, Compiled)>,
+    /// One finding for each chart, template or other file whose servers could not be read.
+    pub unread: Vec<(PathBuf, Compiled)>,
+    /// Named files that configure no server.
+    pub skipped: Vec<PathBuf>,
+    /// Why named files could not be read.
+    pub errors: Vec<String>,
+}
+
+/// Checks files and directories. Call [`CheckRun::filter_findings`] before reporting the result.
+pub(crate) fn check_inputs(
+    reader: &ConfinedReader,
+    paths: &[PathBuf],
+    options: &CheckOptions<'_>,
+) -> CheckRun {
+    let found = discover(reader, paths, &options.excludes);
+    let check_spec = |path: PathBuf| {
+        let mut compiled = compile(&path, reader, options.today);
+        compiled.check_custom_templates();
+        (path, compiled)
+    };
+    let found_specs = found.found_specs.into_iter().map(check_spec).filter(|(_, spec)| is_spec(spec));
+    let specs = found.named_specs.into_iter().map(check_spec).chain(found_specs).collect();
+    let stacks = found
+        .stacks
+        .into_iter()
+        .map(|(group, stack)| (group.name().to_owned(), check_stack(&stack, options.release, options.today)));
+    CheckRun {
+        specs: split_layers(specs, reader),
+        stacks: stacks.collect(),
+        unread: found
+            .unread
+            .iter()
+            .map(|file| (file.name().to_owned(), report_unread(file, reader)))
+            .collect(),
+        skipped: found.skipped,
+        errors: found.errors,
+    }
+}
+
+fn report_unread(file: &UnreadFile, reader: &ConfinedReader) -> Compiled {
+    let mut result = Compiled::default();
+    result.diagnostics.push(file.diagnose(reader, &mut result.sources));
+    silence::silence(&mut result, |diagnostic, sources| {
+        silence::has_ignore_comment(diagnostic.rule, diagnostic.span(), sources)
+    });
+    result
+}
+
+/// Baselines, facts and the files of other tools also have `format` or `extends`, but they have no deployments.
+fn is_spec(compiled: &Compiled) -> bool {
+    let starts_deployment = |line: &str| line.starts_with('[') && mentions_server(line);
+    compiled.model.iter().flat_map(self::inventory::deployments).next().is_some()
+        || compiled.sources.iter().any(|source| source.text.lines().any(starts_deployment))
+}
+
+impl CheckRun {
+    pub(crate) fn results(&self) -> impl Iterator<Item = (&PathBuf, &Compiled)> {
+        let others = self.stacks.iter().chain(&self.unread).map(|(path, compiled)| (path, compiled));
+        self.specs.specs.iter().zip(&self.specs.compiled).chain(others)
+    }
+
+    /// Silences the allowed rules. A finding in a file that several stacks share is kept only in the first.
+    pub(crate) fn filter_findings(&mut self, options: &CheckOptions<'_>) {
+        let is_allowed = |diagnostic: &Diagnostic| options.allowed_rules.contains(&diagnostic.rule);
+        for spec in &mut self.specs.compiled {
+            silence::silence(spec, |diagnostic, _| diagnostic.rule.is_lint() && is_allowed(diagnostic));
+        }
+        let (mut reported, mut silenced) = (BTreeSet::new(), BTreeSet::new());
+        for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {
+            silence::silence(stack, |diagnostic, _| is_allowed(diagnostic));
+            for (diagnostics, seen) in
+                [(&mut stack.diagnostics, &mut reported), (&mut stack.silenced, &mut silenced)]
+            {
+                let key = |diagnostic: &Diagnostic| {
+                    Some((diagnostic.rule, stack.sources.locate(diagnostic.span()?).to_string()))
+                };
+                diagnostics.retain_mut(|diagnostic| key(diagnostic).is_none_or(|key| !seen.contains(&key)));
+                seen.extend(diagnostics.iter().filter_map(key));
+            }
+        }
+    }
+}

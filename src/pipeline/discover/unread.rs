@@ -1,0 +1,57 @@
+//! Files that define a server, but that we cannot read.
+
+use std::path::{Path, PathBuf};
+
+use crate::diagnostic::{Diagnostic, Sources, Syntax, builtin};
+use crate::files::{ConfinedReader, FileError};
+use crate::import::UnsupportedFormat;
+
+/// A file in a directory that probably defines a server.
+pub(crate) struct UnreadFile {
+    pub path: PathBuf,
+    pub reason: UnreadReason,
+}
+
+pub(crate) enum UnreadReason {
+    Unsupported(UnsupportedFormat),
+    Error(FileError),
+}
+
+impl UnreadFile {
+    /// The file, or the chart or module that it stands for.
+    pub(crate) fn unit(&self) -> &Path {
+        match self.reason {
+            UnreadReason::Unsupported(format) => format.unit(&self.path),
+            UnreadReason::Error(_) => &self.path,
+        }
+    }
+
+    /// Like [`Self::unit`], but never a mere `.`.
+    pub(crate) fn name(&self) -> &Path {
+        if self.unit().file_name().is_some() { self.unit() } else { &self.path }
+    }
+
+    pub(crate) fn diagnose(&self, reader: &ConfinedReader, sources: &mut Sources) -> Diagnostic {
+        let bytes = reader.read_bytes(&self.path).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let id = sources.add_with_syntax(self.path.to_string_lossy(), &*text, Syntax::RedisConf);
+        let text = sources.mapped(Sources::span(id, 0..text.len()));
+        // We do not know where this format keeps its passwords.
+        sources.secret_spans.push(text.span());
+        let (line, reason, help) = match &self.reason {
+            UnreadReason::Unsupported(format) => (
+                format.server_line(&self.path, &text),
+                format!("cannot read {format}"),
+                format.help(&self.path),
+            ),
+            UnreadReason::Error(error) => (
+                None,
+                error.to_string(),
+                "if it defines no server, leave it out with `--exclude GLOB`".to_owned(),
+            ),
+        };
+        let span = line.map_or(text.span().shrink_to_start(), |line| text.slice_ref(line.trim()).span());
+        let title = format!("`{}` is not checked: {reason}", self.name().display());
+        Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help(help)
+    }
+}

@@ -1,0 +1,67 @@
+//! Finds where and how the user would write a setting that a finding suggests.
+
+use crate::diagnostic::{
+    ArgLayout, Diagnostic, Notation, Provenance, SettingsPlace, SourceId, Sources, Span, Syntax,
+};
+use crate::import::{ConfigKind, ExistingServer};
+
+pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sources: &Sources) -> Notation {
+    let docs = || server.docs.iter().map(|(id, _)| *id);
+    let own_doc = diagnostic.span().filter(|span| docs().any(|id| id == span.source));
+    if let Some(notation) =
+        own_doc.and_then(|span| Some(notation_at(span.source, written_near(span, sources)?, sources)))
+    {
+        return notation;
+    }
+    let flags =
+        if server.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::ServerFlags };
+    let elsewhere = |place| Notation { syntax: flags, layout: ArgLayout::Inline, place: Some(place) };
+    if let Some(variable) = server.runtime.as_ref().and_then(|_| None) {
+        return elsewhere(SettingsPlace::Variable(variable));
+    }
+    let written = docs().find_map(|id| Some((id, first_written(whole(id, sources), sources)?)));
+    match written {
+        _ if server.runtime.is_none() && written.is_none() => Notation {
+            syntax: sources.syntax(Some(server.declaration.span)),
+            layout: ArgLayout::Inline,
+            place: None,
+        },
+        Some((id, span)) => {
+            let place = server.runtime.is_some().then_some(SettingsPlace::Span(span));
+            Notation { place, ..notation_at(id, span, sources) }
+        }
+        None => elsewhere(SettingsPlace::Command),
+    }
+}
+
+fn whole(id: SourceId, sources: &Sources) -> Span {
+    Sources::span(id, 0..sources.get(id).text.len())
+}
+
+/// Where the name of the setting at `span` was written. `None` if an image supplied it.
+fn written_near(span: Span, sources: &Sources) -> Option<Span> {
+    first_written(sources.line_span(span), sources)
+}
+
+fn first_written(span: Span, sources: &Sources) -> Option<Span> {
+    let text = sources.mapped(span);
+    let names = text.lines().filter_map(|line| line.split_whitespace().next());
+    let mut names = names.map(|name| text.slice_ref(name));
+    names.find(|name| name.has(Provenance::Verbatim)).map(|name| name.span())
+}
+
+/// The notation of the document `id`, in which a setting's name was written at `name`.
+fn notation_at(id: SourceId, name: Span, sources: &Sources) -> Notation {
+    let (syntax, line) = (sources.get(id).syntax, sources.line_span(name));
+    let before = sources.slice(Span { end: name.start, ..line }).trim_end_matches('-');
+    let before = before.trim_end_matches(['"', '\'']).trim();
+    let after = sources.slice(Span { start: name.end, ..line }).trim_start_matches(['"', '\'']).trim();
+    let layout = match before.chars().last() {
+        _ if syntax == Syntax::RedisConf => ArgLayout::Inline,
+        Some('[' | ',') => ArgLayout::FlowList,
+        None if after.starts_with(',') => ArgLayout::FlowList,
+        Some('-') if before == "-" => ArgLayout::BlockList,
+        _ => ArgLayout::Inline,
+    };
+    Notation { syntax, layout, place: None }
+}

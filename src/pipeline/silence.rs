@@ -1,0 +1,60 @@
+//! Silences findings with comments: `# cachewright: ignore[RULE, …]`.
+
+use std::collections::BTreeMap;
+
+use super::Compiled;
+use crate::diagnostic::{Diagnostic, Owner, Rule, Sources, Span};
+
+/// How far above a line its comment may start. It bounds the time for each finding.
+const MAX_COMMENT_LINES: usize = 10;
+
+/// Moves the matching findings to [`Compiled::silenced`].
+pub(super) fn silence(compiled: &mut Compiled, is_silenced: impl Fn(&Diagnostic, &Sources) -> bool) {
+    for diagnostic in std::mem::take(&mut compiled.diagnostics) {
+        if is_silenced(&diagnostic, &compiled.sources) {
+            compiled.silenced.push(diagnostic);
+        } else {
+            compiled.diagnostics.push(diagnostic);
+        }
+    }
+}
+
+/// Only lints can be silenced in a spec, because one with other errors cannot be rendered.
+pub(super) fn silence_in_spec(compiled: &mut Compiled) {
+    let mut declarations = BTreeMap::new();
+    if let Some(model) = &compiled.model {
+        let names =
+            model.deployments.iter().map(|set| &set.name).chain(model.memcached.iter().map(|set| &set.name));
+        declarations.extend(names.map(|name| (Owner::Deployment(name.value.clone()), name.span)));
+        declarations.extend(
+            model.sentinels.iter().map(|set| (Owner::Sentinels(set.name.value.clone()), set.name.span)),
+        );
+    }
+    silence(compiled, |diagnostic, sources| {
+        let declaration = diagnostic.owner.as_ref().and_then(|owner| declarations.get(owner)).copied();
+        diagnostic.rule.is_lint()
+            && has_ignore_comment(diagnostic.rule, diagnostic.span().into_iter().chain(declaration), sources)
+    });
+}
+
+/// Whether the line of one of these spans, or the comment directly above it, ignores the rule.
+pub(super) fn has_ignore_comment(
+    rule: &Rule,
+    spans: impl IntoIterator<Item = Span>,
+    sources: &Sources,
+) -> bool {
+    spans.into_iter().map(|span| sources.resolve(span)).any(|span| {
+        let source = sources.get(span.source);
+        let number = source.line_column(span.start).line;
+        let line = |number: usize| &source.text[source.line_range(number)];
+        let above = (1..number).rev().map(line).take_while(|line| line.trim_start().starts_with('#'));
+        let lines = above.take(MAX_COMMENT_LINES).chain([line(number)]);
+        lines.filter_map(ignored_rules).flatten().any(|name| name == rule.name)
+    })
+}
+
+fn ignored_rules(line: &str) -> Option<impl Iterator<Item = &str>> {
+    let (before, directive) = line.rsplit_once("cachewright:")?;
+    let (names, _reason) = directive.trim_start().strip_prefix("ignore[")?.split_once(']')?;
+    before.trim_end().ends_with('#').then(|| names.split(',').map(str::trim))
+}

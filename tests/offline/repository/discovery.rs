@@ -1,0 +1,87 @@
+//! Which files are checked, and which are not.
+
+use super::{COMPOSE, Repository};
+
+#[test]
+fn hidden_directories_count_but_ignored_and_foreign_files_do_not() {
+    let repository = Repository::new(&[
+        (".devcontainer/compose.yaml", COMPOSE),
+        ("etc/6379.conf", "maxmemory 1gb\n"),
+        (".gitignore", "build/\n"),
+        ("build/compose.yaml", COMPOSE),
+        ("node_modules/a/compose.yaml", COMPOSE),
+        ("old/compose.yaml", COMPOSE),
+        ("supervisor/redis.conf", "[program:redis]\ncommand=redis-server\n"),
+        ("vpn.conf", "port 1194\nuser nobody\n"),
+        ("Cargo.toml", "[dependencies]\nredis = '1'\n"),
+        ("ruff.toml", "extends = 'Cargo.toml'\n"),
+    ]);
+    std::os::unix::fs::symlink("build", repository.0.path().join("link")).unwrap();
+    assert_eq!(
+        repository.column("--exclude old", "servers", "file"),
+        [".devcontainer/compose.yaml", "etc/6379.conf"]
+    );
+    assert_eq!(repository.run("check").code, Some(0));
+}
+
+#[test]
+fn a_spec_is_found_without_its_layers_and_its_output() {
+    let repository = Repository::new(&[
+        ("base.toml", "format = 1\n[redis.kv]\nversion = '7.4'\ntopology = 'standalone'\nhosts = ['a']\n"),
+        ("prod.toml", "extends = 'base.toml'\nname = 'shop'\nhosts.a.address = '127.0.0.1'\n"),
+    ]);
+    assert_eq!(repository.run("render prod.toml -o out").code, Some(0));
+    let run = repository.run("check");
+    assert!(run.out.ends_with("\n1 server: no findings\n"), "{run:?}");
+}
+
+#[test]
+fn a_file_that_another_input_uses_is_checked_once() {
+    let mounted =
+        format!("{COMPOSE}    command: redis-server /a.conf\n    volumes: ['./redis.conf:/a.conf']\n");
+    let repository = Repository::new(&[
+        ("a/compose.yaml", &mounted),
+        ("a/redis.conf", "tcp-keepalive 0\n"),
+        ("compose.yaml", "include: [a/compose.yaml]\n"),
+        ("redis/common.conf", "hz many\n"),
+        ("redis/main.conf", "include common.conf\n"),
+    ]);
+    assert_eq!(repository.column("", "servers", "name"), ["kv", "main.conf"]);
+    assert_eq!(repository.column("", "findings", "file"), ["a/redis.conf", "redis/common.conf"]);
+}
+
+#[test]
+fn servers_that_cannot_be_read_are_reported_once_each() {
+    let repository = Repository::new(&[
+        ("chart/Chart.yaml", "name: shop\ndependencies:\n  - name: redis\n"),
+        ("chart/templates/a.yaml", "image: {{ .Values.redis.image }}\n"),
+        ("large/redis.conf", &format!("maxmemory 1gb\n{}", "#".repeat(5 << 20))),
+        ("main.tf", "resource \"aws_elasticache_cluster\" \"a\" {}\n"),
+        ("nginx.conf.j2", "proxy_pass {{ redis }};\n"),
+        ("redis.conf.j2", "port {{ port }}\n"),
+    ]);
+    let files = ["chart/Chart.yaml", "large/redis.conf", "main.tf", "redis.conf.j2"];
+    assert_eq!(repository.column("", "findings", "file"), files);
+    assert_eq!(repository.column("", "servers", "coverage"), ["none"; 4]);
+    let run = repository.run("check");
+    assert!(
+        run.code == Some(3) && run.out.contains("`helm template ./chart | cachewright check -`"),
+        "{run:?}"
+    );
+    assert_eq!(repository.run("check --allow partly-checked").code, Some(0));
+}
+
+#[test]
+fn named_files_without_servers_are_skipped_or_refused() {
+    let repository =
+        Repository::new(&[("compose.yaml", COMPOSE), ("ci.yaml", "jobs: {}\n"), ("main.tf", "")]);
+    for (args, code, text) in [
+        ("check compose.yaml ci.yaml", 0, "ci.yaml: skipped"),
+        ("check compose.yaml main.tf", 2, "cannot read Terraform"),
+        ("check missing.conf", 2, "cannot read missing.conf"),
+        ("import ci.yaml", 2, "no Redis, Valkey or memcached server found in ci.yaml"),
+    ] {
+        let run = repository.run(args);
+        assert!(run.code == Some(code) && run.combined_output().contains(text), "{args}: {run:?}");
+    }
+}

@@ -1,0 +1,96 @@
+//! No format prints a password, or a value from an env file or a Secret.
+
+use super::{COMPOSE, Repository};
+
+/// Too short for the search by value that protects messages.
+const CANARY: &str = "zq7x";
+
+#[track_caller]
+fn assert_hidden(files: &[(&str, &str)], rule: &str, secrets: &[&str]) {
+    let repository = Repository::new(files);
+    for format in ["human", "json", "github", "junit", "sarif"] {
+        let output = repository.run(&format!("check --format {format}")).combined_output().to_lowercase();
+        assert!(output.contains(rule), "{files:?}\n{output}");
+        assert!(!secrets.iter().any(|secret| output.contains(secret)), "{files:?}\n{output}");
+    }
+}
+
+#[test]
+fn passwords_on_the_line_of_a_finding_are_masked() {
+    for (arguments, other_keys) in [
+        (r#""--requirepass §""#, ""),
+        ("--requirepass, 'a §'", ""),
+        ("--requirepass, a, §", ""),
+        ("--requirpass, §", ""),
+        ("--requirepass, '${A:-§}'", ""),
+        ("--user, app, 'on', '>§'", ""),
+        ("--user, app, 'on', '>', §", ""),
+        ("--loadmodule, /a.so, KEY, §", ""),
+        ("--rename-command, CONFIG, §", ""),
+        ("", "environment: {DB_PASSWORD: §, URL: 'redis://:§@kv'}"),
+        ("", "healthcheck: {test: [CMD, redis-cli, -a, §, ping]}"),
+        ("", "healthcheck: {test: 'redis-cli ACL SETUSER a on \">§\"'}"),
+    ] {
+        let compose = format!(
+            "services:\n  kv: {{image: redis:7.4, command: [--hz, many, {arguments}], {other_keys}}}\n"
+        );
+        assert_hidden(&[("compose.yaml", &compose.replace('§', CANARY))], "invalid-value", &[CANARY]);
+    }
+}
+
+#[test]
+fn a_line_between_two_marks_is_not_shown() {
+    let compose =
+        format!("{COMPOSE}    mem_limit: 1g\n    labels: [{CANARY}]\n    command: --maxmemory 4gb\n");
+    assert_hidden(&[("compose.yaml", &compose)], "memory-overcommitted", &[CANARY]);
+}
+
+#[test]
+fn values_from_env_files_are_not_printed_in_any_form() {
+    for (keys, value, rule, secrets) in [
+        ("command: --maxmemory-policy $A", "ZQ7X", "invalid-value", &[CANARY][..]),
+        ("command: --maxmemory-policy $A", "a`zqx`b", "invalid-value", &["zqx"]),
+        ("command: --maxmemory-policy $A", "allkeys-lur", "invalid-value", &["allkeys-lur"]),
+        ("command: redis-server $A", "--zq7x 1", "unknown-directive", &[CANARY]),
+        ("command: redis-server $A", "/zq7x.conf", "compose.yaml", &[CANARY]),
+        ("command: --user a $A", CANARY, "invalid-acl", &[CANARY]),
+        (
+            "command: --maxmemory $A\n    mem_limit: 1g",
+            "795648mb",
+            "memory-overcommitted",
+            &["795648", "777"],
+        ),
+        ("mem_limit: ${A:-1g}", "777m", "unlimited-memory", &["777"]),
+        ("ports: ['$A:6379']", "17777", "open-server", &["17777"]),
+    ] {
+        let (compose, env) = (format!("{COMPOSE}    {keys}\n"), format!("A={value}\n"));
+        assert_hidden(&[("compose.yaml", &compose), (".env", &env)], rule, secrets);
+    }
+}
+
+#[test]
+fn configuration_in_a_secret_is_checked_but_not_printed() {
+    let manifest = "\
+apiVersion: v1
+kind: Pod
+metadata: {name: kv}
+spec:
+  volumes: [{name: conf, secret: {secretName: conf}}]
+  containers: [{name: kv, image: 'redis:7.4', args: [/conf/a.conf], volumeMounts: [{name: conf, mountPath: /conf}]}]
+";
+    let secret = format!(
+        "apiVersion: v1\nkind: Secret\nmetadata: {{name: conf}}\nstringData:\n  a.conf: hz {CANARY}\n"
+    );
+    assert_hidden(&[("pod.yaml", manifest), ("secret.yaml", &secret)], "invalid-value", &[CANARY]);
+}
+
+#[test]
+fn references_and_common_words_stay_readable() {
+    let compose = "services:\n  sessions:\n    image: redis:7.4\n    \
+                   command: --tcp-keepalive 0 --requirepass ${PW} --masterauth sessions --tls-key-file-pass default\n";
+    let output = Repository::new(&[("compose.yaml", compose), (".env", "PW=never\n")]).run("check").out;
+    for expected in ["--requirepass ${PW} --masterauth •••", "`sessions` never closes", "use the default"]
+    {
+        assert!(output.contains(expected), "{output}");
+    }
+}
