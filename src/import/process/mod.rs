@@ -47,6 +47,10 @@ impl Environment {
         self.variables.insert(name.to_owned(), Variable { value, declared_at, is_used: false });
     }
 
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.variables.contains_key(name)
+    }
+
     /// Looks up a variable and marks it as used. `None` means that it is certainly unset.
     pub(super) fn read(&mut self, name: &str) -> Option<MappedText> {
         let Some(variable) = self.variables.get_mut(name) else {

@@ -1,6 +1,239 @@
-use crate::import::loader::InputFile;
-use crate::import::{ExistingServer, Loader};
+//! The configuration blocks and flags in the values of the Bitnami and Valkey charts. A chart's templates add the rest,
+//! so these servers are only partly checked.
 
-pub(super) fn read(_: &[InputFile], _: &mut Loader<'_>) -> Vec<ExistingServer> {
-    Vec::new()
+use std::path::Path;
+
+use super::kubernetes::mark_placeholders;
+use crate::diagnostic::{Diagnostic, MappedText, builtin};
+use crate::import::loader::InputFile;
+use crate::import::process::shell::split_words;
+use crate::import::process::{Container, FileEntry};
+use crate::import::yaml::Yaml;
+use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
+use crate::model::runtime::{Platform, Runtime};
+use crate::servers::catalog::Engine;
+
+/// Blocks for every server of a chart.
+const COMMON_BLOCKS: [&str; 4] = ["commonConfiguration", "valkeyConfig", "configmap", "extraConfig"];
+/// Sections with their own block and `extraFlags`. The last two are those of the cluster charts.
+const ROLES: [&str; 7] = ["master", "primary", "replica", "slave", "sentinel", "redis", "valkey"];
+/// Keys that the values of a server's chart have, and the connection settings of an application do not.
+const CHART_KEYS: [&str; 6] =
+    ["architecture", "image", "persistence", "dataStorage", "resources", "resourcesPreset"];
+/// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
+const NAME_SUFFIXES: [&str; 11] = [
+    "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
+    "values",
+];
+/// Aliases can repeat a chart any number of times.
+const MAX_CHARTS: usize = 50;
+const CONFIG_PATH: &str = "/chart/server.conf";
+
+/// The values of one chart or subchart.
+struct Chart<'a> {
+    name: MappedText,
+    engine: Engine,
+    values: &'a Yaml,
+}
+
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let mut servers = Vec::new();
+    for input in inputs {
+        let names = [input.path.file_stem(), input.dir().file_name()];
+        let engine = names.into_iter().flatten().find_map(|name| engine_named(&name.to_string_lossy()));
+        let documents = Yaml::parse_or_report(&input.text, &mut loader.diagnostics);
+        let charts = documents.iter().flat_map(|values| match top_level_chart(values, engine) {
+            Some(chart) => vec![chart],
+            None => subcharts(values),
+        });
+        servers.extend(read_charts(&charts.collect::<Vec<_>>(), loader));
+    }
+    servers
+}
+
+/// Reads the `spec` of a Flux `HelmRelease`, a k3s `HelmChart` or an Argo CD Application.
+pub(super) fn read_release(spec: &Yaml, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let sources = [spec, &spec["source"]].into_iter().chain(spec["sources"].items());
+    let releases: Vec<_> = sources.map(|source| (chart_name(source), inline_values(source))).collect();
+    let charts = releases.iter().flat_map(|(name, values)| {
+        let named =
+            name.and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
+        named.map_or_else(|| subcharts(values), |chart| vec![chart])
+    });
+    read_charts(&charts.collect::<Vec<_>>(), loader)
+}
+
+fn chart_name(source: &Yaml) -> Option<&MappedText> {
+    let chart = &source["chart"];
+    [chart, &chart["spec"]["chart"], &chart["name"], &source["chartRef"]["name"]]
+        .into_iter()
+        .find_map(Yaml::text)
+}
+
+fn inline_values(source: &Yaml) -> Yaml {
+    let fields = [
+        &source["values"],
+        &source["valuesContent"],
+        &source["helm"]["valuesObject"],
+        &source["helm"]["values"],
+    ];
+    let parse = |field: &Yaml| match field.text() {
+        Some(text) => Yaml::parse(text).ok()?.pop(),
+        None => (!field.is_null()).then(|| field.clone()),
+    };
+    fields.into_iter().find_map(parse).unwrap_or_default()
+}
+
+/// The engine in the name of a server's chart, image or workload, such as `bitnami/redis-cluster`.
+pub(super) fn engine_named(name: &str) -> Option<Engine> {
+    let word = name.rsplit(['-', '_', '/', '.']).find(|word| !NAME_SUFFIXES.contains(word))?;
+    Engine::ALL.into_iter().find(|engine| engine.name() == word)
+}
+
+fn top_level_chart(values: &Yaml, engine_of_path: Option<Engine>) -> Option<Chart<'_>> {
+    let by_image = values["image"]["repository"].as_str().and_then(engine_named);
+    let by_path = engine_of_path.filter(|_| has_chart_keys(values) || has_settings(values));
+    let by_block = [
+        (&values["valkeyConfig"], Engine::Valkey),
+        (&values["primary"]["configuration"], Engine::Valkey),
+        (
+            &values["commonConfiguration"],
+            if values["primary"].is_null() { Engine::Redis } else { Engine::Valkey },
+        ),
+        (&values["master"]["configuration"], Engine::Redis),
+        (&values["replica"]["configuration"], Engine::Redis),
+    ];
+    let is_server_config =
+        |text: &str| !text.is_empty() && ConfigKind::detect(Path::new("-"), text).is_some();
+    let by_block = by_block.into_iter().find(|(block, _)| block.as_str().is_some_and(is_server_config));
+    let engine = by_image.or(by_path).or(by_block.map(|(_, engine)| engine))?;
+    Some(Chart { name: MappedText::derived(engine.name(), values.span), engine, values })
+}
+
+fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
+    let mut charts = Vec::new();
+    // CI pipelines declare containers under `services`.
+    for (name, values) in values.entries().iter().filter(|(name, _)| name.as_str() != "services") {
+        let engine =
+            engine_named(name).or_else(|| values["image"]["repository"].as_str().and_then(engine_named));
+        match engine {
+            _ if is_disabled(values) => {}
+            Some(engine) if has_chart_keys(values) || has_settings(values) => {
+                charts.push(Chart { name: name.clone(), engine, values });
+            }
+            _ => charts.extend(subcharts(values)),
+        }
+    }
+    charts
+}
+
+fn is_disabled(values: &Yaml) -> bool {
+    values["enabled"].as_str() == Some("false")
+}
+
+fn sections(values: &Yaml) -> impl Iterator<Item = &Yaml> {
+    ROLES.iter().map(|role| &values[*role]).chain([values])
+}
+
+fn has_chart_keys(values: &Yaml) -> bool {
+    sections(values).any(|section| CHART_KEYS.iter().any(|key| !section[*key].is_null()))
+}
+
+fn has_settings(values: &Yaml) -> bool {
+    sections(values).any(has_own_settings) || !memcached_flags(values).is_empty()
+}
+
+fn has_own_settings(section: &Yaml) -> bool {
+    blocks(section).next().is_some() || !section["extraFlags"].items().is_empty()
+}
+
+fn blocks(section: &Yaml) -> impl Iterator<Item = &MappedText> {
+    let texts = COMMON_BLOCKS.iter().chain(&["configuration"]).filter_map(|key| section[*key].text());
+    // One word is the name of a ConfigMap, or a connection string.
+    texts.filter(|text| text.trim().contains(' '))
+}
+
+fn memcached_flags(values: &Yaml) -> &[Yaml] {
+    let is_server = |program: &str| program.ends_with("run.sh") || program.ends_with("memcached");
+    match values["args"].items() {
+        [program, flags @ ..] if program.as_str().is_some_and(is_server) => flags,
+        _ => &[],
+    }
+}
+
+fn read_charts(charts: &[Chart<'_>], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    if let Some(chart) = charts.get(MAX_CHARTS) {
+        let title =
+            format!("the values from here on are not checked: they exceed the limit of {MAX_CHARTS} charts");
+        loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, chart.name.span(), title));
+    }
+    let containers = charts.iter().take(MAX_CHARTS).flat_map(Chart::containers);
+    containers.flat_map(|container| container.servers(loader)).collect()
+}
+
+impl Chart<'_> {
+    /// One for each role with its own settings, or else one for the chart.
+    fn containers(&self) -> Vec<Container> {
+        let mut roles: Vec<&str> = ROLES.into();
+        roles.retain(|role| has_own_settings(&self.values[*role]) && !is_disabled(&self.values[*role]));
+        let common = roles.iter().all(|role| *role == "sentinel").then_some(None);
+        common.into_iter().chain(roles.into_iter().map(Some)).map(|role| self.container(role)).collect()
+    }
+
+    fn container(&self, role: Option<&str>) -> Container {
+        let (name, engine, is_sentinel) = (&self.name, self.engine.name(), role == Some("sentinel"));
+        let common = Some(self.values).filter(|_| !is_sentinel);
+        let sections = common.into_iter().chain(role.map(|role| &self.values[role]));
+        let (program, flags): (_, Vec<&Yaml>) = if self.engine == Engine::Memcached {
+            (vec![name.with_text(engine)], memcached_flags(self.values).iter().collect())
+        } else {
+            let binary = format!("{engine}-{}", if is_sentinel { "sentinel" } else { "server" });
+            let flags = sections.clone().flat_map(|section| section["extraFlags"].items());
+            (vec![name.with_text(binary), name.with_text(CONFIG_PATH)], flags.collect())
+        };
+        // Charts differ in whether they quote a flag, so `--hz 20` counts as two arguments.
+        let flags = flags.into_iter().filter_map(Yaml::text).map(mark_placeholders).flat_map(|flag| {
+            split_words(&flag).filter(|_| flag.starts_with('-')).unwrap_or_else(|| vec![flag])
+        });
+        let unknown = Unknown::new(
+            UnknownScope::AnySetting,
+            name.span(),
+            "its Helm chart adds settings to these values",
+        )
+        .help("run `helm template CHART --values FILE | cachewright check -`");
+        let mut container = Container {
+            name: role
+                .map_or_else(|| name.clone(), |role| name.with_text(format!("{}/{role}", name.as_str()))),
+            image: self.image(),
+            entrypoint: Some(program.into_iter().chain(flags).collect()),
+            runtime: Runtime { platform: Platform::Kubernetes, is_managed: true, ..Runtime::default() },
+            unknowns: vec![unknown],
+            ..Container::default()
+        };
+        let config =
+            std::iter::once(name.with_text("")).chain(sections.flat_map(blocks).map(without_template_lines));
+        container.files.insert(Path::new(CONFIG_PATH), FileEntry::File(config.collect()), name.span());
+        container
+    }
+
+    fn image(&self) -> MappedText {
+        let image = &self.values["image"];
+        let engine = image["repository"].as_str().map_or(Some(self.engine), |repository| {
+            engine_named(repository).filter(|_| !repository.contains("stack"))
+        });
+        match engine.zip(image["tag"].text().filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
+            Some((engine, tag)) => {
+                [tag.with_text(format!("{}:", engine.name())), tag.clone()].into_iter().collect()
+            }
+            None => self.name.with_text(self.engine.name()),
+        }
+    }
+}
+
+/// Charts run their blocks through `tpl`.
+fn without_template_lines(block: &MappedText) -> MappedText {
+    let lines = block.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("{{"));
+    let mut text: MappedText = lines.map(|line| mark_placeholders(&block.slice_ref(line))).collect();
+    text.push_str("\n");
+    text
 }

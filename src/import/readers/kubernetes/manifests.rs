@@ -1,0 +1,170 @@
+//! The resources of one directory, and the references between them.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+use super::budget::Budget;
+use super::kustomize::Kustomization;
+use super::mark_placeholders;
+use crate::diagnostic::{MappedText, Provenance, Span};
+use crate::import::Loader;
+use crate::import::loader::InputFile;
+use crate::import::process::FileEntry;
+use crate::import::yaml::Yaml;
+
+#[derive(Default)]
+pub(super) struct Resource {
+    pub kind: String,
+    pub name: MappedText,
+    /// `None` if it is chosen at installation.
+    pub namespace: Option<String>,
+    pub yaml: Yaml,
+    /// The keys of a `ConfigMap` or Secret.
+    pub data: BTreeMap<String, FileEntry>,
+    /// Whether the pod of a server mounts it.
+    pub is_used: Cell<bool>,
+}
+
+impl Resource {
+    pub(super) fn spec(&self) -> &Yaml {
+        &self.yaml["spec"]
+    }
+
+    pub(super) fn namespace_or_default(&self) -> &str {
+        self.namespace.as_deref().unwrap_or("default")
+    }
+
+    /// The content of a key. That of a Secret is located at `reference`, so that no diagnostic points into it.
+    pub(super) fn file(&self, key: &str, reference: Span) -> FileEntry {
+        match self.data.get(key) {
+            Some(FileEntry::File(text)) if self.kind == "Secret" => {
+                FileEntry::File(text.located_at(reference))
+            }
+            Some(entry) => entry.clone(),
+            None => {
+                FileEntry::Unknown(format!("the {} `{}` has no key `{key}`", self.kind, self.name.as_str()))
+            }
+        }
+    }
+
+    /// The content of a key, as the value of a variable.
+    pub(super) fn value(&self, key: &str, reference: Span) -> Option<MappedText> {
+        let FileEntry::File(text) = self.file(key, reference) else { return None };
+        Some(mark_placeholders(&text))
+    }
+
+    pub(super) fn is_in_file_of(&self, other: &Resource) -> bool {
+        self.name.span().source == other.name.span().source
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Manifests {
+    pub resources: Vec<Resource>,
+    /// Indexes of `resources`, by kind and name.
+    index: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
+    pub kustomization: Kustomization,
+    pub budget: Budget,
+}
+
+impl Manifests {
+    pub(super) fn parse(inputs: &[InputFile], loader: &mut Loader<'_>) -> Self {
+        let mut manifests =
+            Manifests { kustomization: Kustomization::load(inputs, loader), ..Self::default() };
+        for input in inputs {
+            if !manifests.kustomization.owns(&input.path) {
+                for document in Yaml::parse_or_report(&input.text, &mut loader.diagnostics) {
+                    manifests.add_document(&document, loader);
+                }
+            }
+        }
+        for map in manifests.kustomization.config_maps() {
+            manifests.add(map);
+        }
+        manifests
+    }
+
+    fn add_document(&mut self, yaml: &Yaml, loader: &mut Loader<'_>) {
+        // A List, or an OpenShift Template.
+        for item in yaml["items"].items().iter().chain(yaml["objects"].items()) {
+            self.add_document(item, loader);
+        }
+        let (Some(kind), metadata) = (yaml["kind"].text(), &yaml["metadata"]) else { return };
+        let data = match kind.as_str() {
+            "ConfigMap" => config_map_data(yaml),
+            "Secret" => secret_data(yaml, loader),
+            _ => BTreeMap::new(),
+        };
+        let namespace = self.kustomization.namespace().or(metadata["namespace"].as_str());
+        self.add(Resource {
+            kind: kind.as_str().to_owned(),
+            name: metadata["name"].text().or(metadata["generateName"].text()).unwrap_or(kind).clone(),
+            namespace: namespace.map(str::to_owned),
+            yaml: yaml.clone(),
+            data,
+            is_used: Cell::new(false),
+        });
+    }
+
+    fn add(&mut self, resource: Resource) {
+        let by_name = self.index.entry(resource.kind.clone()).or_default();
+        by_name.entry(resource.name.as_str().to_owned()).or_default().push(self.resources.len());
+        self.resources.push(resource);
+    }
+
+    /// The resource that `from` refers to. Files may be alternatives with the same names, so its own comes first.
+    pub(super) fn find(&self, kind: &str, name: &str, from: &Resource) -> Option<&Resource> {
+        let indexes = self.index.get(kind)?.get(name).filter(|found| self.budget.add_bytes(found.len()))?;
+        let candidates = indexes.iter().map(|index| &self.resources[*index]);
+        candidates
+            .filter(|other| other.namespace.as_ref().zip(from.namespace.as_ref()).is_none_or(|(a, b)| a == b))
+            .max_by_key(|other| (other.is_in_file_of(from), other.namespace == from.namespace))
+    }
+
+    /// Every resource of a kind that `from` can refer to.
+    pub(super) fn all(&self, kind: &str, from: &Resource) -> Vec<&Resource> {
+        let names = self.index.get(kind).into_iter().flat_map(BTreeMap::keys);
+        names.filter_map(|name| self.find(kind, name, from)).collect()
+    }
+
+    /// The value that a `{name, key}` selector refers to.
+    pub(super) fn selected_value(&self, kind: &str, selector: &Yaml, from: &Resource) -> Option<MappedText> {
+        self.find(kind, selector["name"].as_str()?, from)?
+            .value(selector["key"].as_str()?, selector["key"].span)
+    }
+}
+
+fn config_map_data(map: &Yaml) -> BTreeMap<String, FileEntry> {
+    let plain = map["data"].entries().iter().map(|(key, value)| {
+        let text = value.text().cloned().unwrap_or_else(|| key.with_text(""));
+        // In a script, `${NAME}` is a shell variable.
+        let is_config = ["conf", "config", "acl"].iter().any(|suffix| key.ends_with(suffix));
+        (key, FileEntry::File(if is_config { mark_placeholders(&text) } else { text }))
+    });
+    let binary = map["binaryData"].entries().iter();
+    let binary = binary.map(|(key, _)| (key, FileEntry::Unknown("it is in `binaryData`".to_owned())));
+    plain.chain(binary).map(|(key, entry)| (key.as_str().to_owned(), entry)).collect()
+}
+
+fn secret_data(secret: &Yaml, loader: &mut Loader<'_>) -> BTreeMap<String, FileEntry> {
+    let decode =
+        |text: &str| String::from_utf8(BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok()?).ok();
+    let mut data = BTreeMap::new();
+    for field in ["data", "stringData"] {
+        for (key, value) in secret[field].entries() {
+            loader.sources.secret_spans.extend(value.text().map(|_| value.span));
+            let text = value
+                .as_str()
+                .and_then(|text| if field == "data" { decode(text) } else { Some(text.into()) });
+            // SOPS writes `ENC[…]`.
+            let entry = match text.filter(|text| !text.is_empty() && !text.starts_with("ENC[")) {
+                Some(text) => FileEntry::File(MappedText::new(text, key.span(), Provenance::Confidential)),
+                None => FileEntry::Unknown("its Secret is encrypted, or filled in later".to_owned()),
+            };
+            data.insert(key.as_str().to_owned(), entry);
+        }
+    }
+    data
+}
