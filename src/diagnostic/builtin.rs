@@ -60,6 +60,14 @@ declare_rule! {
     "misplaced-key", group: Language, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
+    MISSING_CONFIG_FILE,
+    "missing-config-file", group: Settings, level: Error, enabled: Always, needs: Runtime
+}
+declare_rule! {
+    MISSING_VARIABLE,
+    "missing-variable", group: Settings, level: Error, enabled: Always, needs: Runtime
+}
+declare_rule! {
     MISSING_KEY,
     "missing-key", group: Language, level: Error, enabled: Always, needs: Spec
 }

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::diagnostic::{Span, Spanned};
+use crate::servers::catalog::image::Image;
 
 /// What starts a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -21,6 +22,10 @@ pub enum Platform {
 #[derive(Debug, Clone, Default)]
 pub struct Runtime {
     pub platform: Platform,
+    /// `None` for a custom image or a unit.
+    pub image: Option<Spanned<&'static Image>>,
+    /// The variable that takes options, if the image's own script starts the server.
+    pub flags_variable: Option<&'static str>,
     /// Whether an operator or chart creates the pod. Its mounts, ports and probes are then unknown.
     pub is_managed: bool,
     pub workload: Option<Spanned<Workload>>,

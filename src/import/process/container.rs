@@ -2,10 +2,18 @@
 
 use std::path::PathBuf;
 
-use super::{Environment, FileSystem, Process, shell};
-use crate::diagnostic::{MappedText, Span};
-use crate::import::{ExistingServer, Loader, Unknown};
-use crate::model::runtime::{ProbeKind, Runtime};
+use super::container_image::ContainerImage;
+use super::shell::Invocation;
+use super::{Environment, FileSystem, Process, image_script, shell};
+use crate::diagnostic::{MappedText, Span, Spanned};
+use crate::import::server::{exits_immediately, server_binary};
+use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
+use crate::model::runtime::{Mount, Platform, ProbeKind, Runtime, Storage, Workload};
+use crate::servers::catalog::Engine;
+use crate::servers::catalog::image::{Product, is_tool_name};
+
+/// An image's scripts and the user's may call each other without end.
+const MAX_SCRIPT_CALLS: usize = 16;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::import) struct Container {
@@ -13,6 +21,8 @@ pub(in crate::import) struct Container {
     pub name: MappedText,
     /// For a Dockerfile, the base image.
     pub image: MappedText,
+    /// Whether a Dockerfile adds to `image`.
+    pub is_built: bool,
     /// `None` keeps the image's. Setting it also discards the image's command.
     pub entrypoint: Option<Vec<MappedText>>,
     pub command: Option<Vec<MappedText>>,
@@ -34,30 +44,187 @@ pub(in crate::import) struct ExecProbe {
     pub span: Span,
 }
 
+/// Where a container's command leads.
+#[derive(Default)]
+struct Startup {
+    server_calls: Vec<Invocation>,
+    unfollowed: Vec<Unknown>,
+    /// The paths of the image's own scripts that ran.
+    image_scripts: Vec<MappedText>,
+}
+
 impl Container {
     /// Empty for applications, sidecars and clients.
     pub(in crate::import) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
-        let trace = shell::trace(self.process(), &|program| program.ends_with("-server"), loader);
-        let server = |invocation: shell::Invocation| ExistingServer {
-            addresses: self.addresses.clone(),
-            runtime: Some(self.runtime.clone()),
-            ..ExistingServer::from_process(&self.name, &invocation.process, loader)
-        };
-        trace.invocations.into_iter().map(server).collect()
+        let image = ContainerImage::new(&self);
+        if image.product.is_none() && !self.mentions_server() {
+            return Vec::new();
+        }
+        let startup = self.start(&image, loader);
+        if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
+            return self.unread_server(&image, startup, loader).into_iter().collect();
+        }
+        startup.server_calls.iter().map(|call| self.server(&image, &startup, call, loader)).collect()
     }
 
     /// The state in which an init container or a `RUN` instruction exits.
     pub(in crate::import) fn run_to_completion(&self, loader: &mut Loader<'_>) -> Process {
-        shell::trace(self.process(), &|_| false, loader).end
+        let process = self.process(&ContainerImage::new(self));
+        shell::trace(Process { args: self.own_args().cloned().collect(), ..process }, &|_| false, loader).end
     }
 
-    fn process(&self) -> Process {
+    fn own_args(&self) -> impl Iterator<Item = &MappedText> {
+        self.entrypoint.iter().chain(&self.command).flatten()
+    }
+
+    /// Saves following the scripts of every application.
+    fn mentions_server(&self) -> bool {
+        let mut texts = self.own_args().chain([&self.name]);
+        texts.any(|text| Engine::ALL.iter().any(|engine| text.contains(engine.name())))
+    }
+
+    fn process(&self, image: &ContainerImage<'_>) -> Process {
+        let image_dir = image.facts.and_then(|facts| facts.working_dir.clone()).unwrap_or_else(|| "/".into());
         Process {
-            args: self.entrypoint.iter().chain(&self.command).flatten().cloned().collect(),
+            args: image.args(),
             env: self.env.clone(),
             files: self.files.clone(),
-            working_dir: self.working_dir.clone().unwrap_or_else(|| "/data".into()),
+            working_dir: self.working_dir.clone().unwrap_or(image_dir),
             unknowns: self.unknowns.clone(),
         }
     }
+
+    /// Alternates between the user's scripts and the image's until only servers are left.
+    fn start(&self, image: &ContainerImage<'_>, loader: &mut Loader<'_>) -> Startup {
+        let script_at = |path: &str| image.facts?.script_at(path);
+        let is_target = |path: &str| server_binary(path).is_some() || script_at(path).is_some();
+        let mut startup = Startup::default();
+        let mut pending =
+            vec![Invocation { process: self.process(image), is_last_command: true, shell_parent: None }];
+        while let Some(parent) = pending.pop() {
+            let trace = shell::trace(parent.process, &is_target, loader);
+            startup.unfollowed.extend(trace.unfollowed);
+            for mut call in trace.invocations {
+                call.is_last_command &= parent.is_last_command;
+                call.shell_parent = parent.shell_parent.or(call.shell_parent);
+                let program = call.process.args.first().cloned().unwrap_or_default();
+                match script_at(&program).zip(image.spanned_facts()) {
+                    Some(_) if startup.image_scripts.len() == MAX_SCRIPT_CALLS => {
+                        let reason = format!(
+                            "it exceeds cachewright's limit of {MAX_SCRIPT_CALLS} calls of an entrypoint"
+                        );
+                        startup.unfollowed.push(Unknown::new(
+                            UnknownScope::AnySetting,
+                            program.span(),
+                            reason,
+                        ));
+                    }
+                    Some((steps, facts)) => {
+                        image_script::run(steps, facts, image.release, &mut call.process, loader);
+                        startup.image_scripts.push(program);
+                        pending.push(call);
+                    }
+                    None if exits_immediately(&call.process.args) => {}
+                    None => startup.server_calls.push(call),
+                }
+            }
+        }
+        startup
+    }
+
+    fn server(
+        &self,
+        image: &ContainerImage<'_>,
+        startup: &Startup,
+        call: &Invocation,
+        loader: &mut Loader<'_>,
+    ) -> ExistingServer {
+        let mut server = ExistingServer::for_program(&self.name, &call.process.args);
+        self.attach(&mut server, image);
+        server.has_modules =
+            image.loads_modules() && server.kind == ConfigKind::Server && !startup.image_scripts.is_empty();
+        let unread = server.load(&call.process, loader);
+        if let Some(facts) = image.stock().filter(|_| call.process.unknowns.is_empty()) {
+            loader.diagnostics.extend(unread.iter().find_map(|file| self.diagnose_missing(file, facts)));
+        }
+        image.complete(&mut server, loader);
+
+        let mut runtime = server.runtime.take().unwrap_or_default();
+        (runtime.is_last_command, runtime.shell_parent) = (call.is_last_command, call.shell_parent);
+        // A custom image has its own working directory.
+        runtime.working_dir.take_if(|_| image.facts.is_none() && self.working_dir.is_none());
+        runtime.flags_variable = image
+            .facts
+            .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())))
+            .and_then(|facts| facts.flags_variable.as_deref());
+        if startup.server_calls.len() == 1
+            && server.unknowns.iter().all(|unknown| unknown.scope == UnknownScope::Version)
+        {
+            runtime.unused_variables = unused_variables(&call.process.env);
+            runtime.unused_config_files = self.unused_config_files(&server, loader);
+        }
+        server.runtime = Some(runtime);
+        server
+    }
+
+    /// The server that the image is for, unless the container evidently does something else.
+    fn unread_server(
+        &self,
+        image: &ContainerImage<'_>,
+        startup: Startup,
+        loader: &mut Loader<'_>,
+    ) -> Option<ExistingServer> {
+        let is_job =
+            self.runtime.workload.is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
+        let is_client = is_job || self.name.rsplit('/').next().is_some_and(is_tool_name);
+        let (engine, may_start_server) = match image.product? {
+            Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
+            Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
+        };
+        if self.own_args().next().is_some() && (is_client || !may_start_server) {
+            return None;
+        }
+        let is_sentinel =
+            self.own_args().chain([&self.name, &self.image]).any(|text| text.contains("sentinel"));
+        let mut server = ExistingServer::unread(&self.name, engine, is_sentinel, loader);
+        self.attach(&mut server, image);
+        server.unknowns = [self.unknowns.clone(), startup.unfollowed].concat();
+        image.complete(&mut server, loader);
+        let hides_settings =
+            |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
+        server.unknowns.iter().any(hides_settings).then_some(server)
+    }
+
+    /// Gives a server what follows from the container alone.
+    fn attach(&self, server: &mut ExistingServer, image: &ContainerImage<'_>) {
+        // Valkey also installs itself as `redis-server`.
+        if let Some(Product::Engine(engine)) = image.product
+            && (engine == Engine::Memcached) == (server.kind == ConfigKind::Memcached)
+        {
+            server.engine = Some(engine);
+            server.release = image.release.map(|release| Spanned::new(release, image.span));
+        }
+        let mut runtime = Runtime { image: image.spanned_facts(), ..self.runtime.clone() };
+        if let Some(path) = image.facts.and_then(|facts| facts.volume.clone())
+            && runtime.platform == Platform::Docker
+            && runtime.mounts.iter().all(|mount| mount.path != path)
+        {
+            let (storage, span) = (Storage::Ephemeral, image.span);
+            runtime.mounts.push(Mount {
+                path,
+                storage,
+                is_read_only: false,
+                is_single_file: false,
+                shared_with: None,
+                span,
+            });
+        }
+        server.addresses.clone_from(&self.addresses);
+        server.runtime = Some(runtime);
+    }
+}
+
+fn unused_variables(env: &Environment) -> Vec<Spanned<String>> {
+    let unused = env.variables.iter().filter(|(_, variable)| !variable.is_used && !variable.value.is_empty());
+    unused.filter_map(|(name, variable)| Some(Spanned::new(name.clone(), variable.declared_at?))).collect()
 }

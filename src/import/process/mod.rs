@@ -2,7 +2,10 @@
 //! Nothing is executed: what cannot be worked out from the text becomes an [`Unknown`].
 
 mod container;
+mod container_files;
+mod container_image;
 mod filesystem;
+mod image_script;
 pub(super) mod shell;
 
 use std::collections::BTreeMap;

@@ -6,6 +6,7 @@ mod command_set;
 mod directive;
 mod directives;
 mod handle;
+pub mod image;
 mod learned;
 pub(crate) mod lookup;
 pub mod memcached;

@@ -1,17 +1,27 @@
 //! What every reader returns: a server with its configuration, its runtime, and what could not be read.
 
+mod argv;
+mod config;
+mod template;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::loader::InputFile;
+use argv::CommandLine;
+pub(super) use argv::{exits_immediately, server_binary};
+use config::ConfigReader;
+pub(super) use config::{UnreadFile, describe_file, path_suffixes};
+pub(super) use template::mark_placeholders;
+
+use super::loader::{InputFile, normalize};
 use super::process::{FileSystem, Process, shell};
 use super::readers::live::LiveServerInfo;
-use super::{ConfigKind, FileKind, Loader, Unknown, UnknownScope};
+use super::{ConfigKind, Loader, Unknown};
 use crate::diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
 use crate::model::runtime::Runtime;
 use crate::servers::catalog::{Engine, Release};
 use crate::servers::text::acl::AclFile;
-use crate::servers::text::conf::{ConfDirective, ConfDoc, quote_conf};
+use crate::servers::text::conf::{ConfDirective, ConfDoc};
 
 /// One server process. Its spans refer to the sources of its [`Stack`](super::Stack).
 #[derive(Debug, Clone)]
@@ -41,8 +51,6 @@ pub struct ExistingServer {
     pub unknowns: Vec<Unknown>,
 }
 
-/// Maximum number of included files, which also ends cycles.
-const MAX_FILES: usize = 100;
 /// Keeps derived names below the length limit for names in a spec.
 const MAX_NAME_LENGTH: usize = 100;
 
@@ -72,15 +80,19 @@ impl ExistingServer {
         // Servers resolve includes against their working directory. Assume that it is the file's directory.
         let process =
             Process { files: FileSystem::host(start), working_dir: file.dir().into(), ..Process::default() };
-        let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
-        server.add_config(&file.text, syntax, &process, loader);
+        let mut reader = ConfigReader::new(&mut server, &process, loader);
+        reader.add_file(&file.path, &file.text);
+        reader.finish();
         server
     }
 
     /// The server that `--argv` describes.
     pub(crate) fn from_command_line(command: &str, loader: &mut Loader<'_>) -> Self {
         let line = loader.add(Path::new("command line"), command).text;
-        let args = shell::split_words(&line).unwrap_or_default();
+        let mut args = shell::split_words(&line).unwrap_or_default();
+        if args.first().is_none_or(|first| first.starts_with('-')) {
+            args.insert(0, line.with_text("command line"));
+        }
         let name = args.first().cloned().unwrap_or_default();
         Self::from_process(
             &name,
@@ -91,37 +103,58 @@ impl ExistingServer {
 
     /// The server that a call of `redis-server`, `valkey-sentinel`, `memcached` or the like starts.
     pub(super) fn from_process(name: &MappedText, process: &Process, loader: &mut Loader<'_>) -> Self {
-        let binary = process.args.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
-        let kind = match binary {
-            "memcached" => ConfigKind::Memcached,
-            _ if binary.ends_with("sentinel")
-                || process.args.iter().any(|arg| arg.as_str() == "--sentinel") =>
-            {
-                ConfigKind::Sentinel
-            }
+        let mut server = Self::for_program(name, &process.args);
+        server.load(process, loader);
+        server
+    }
+
+    /// A server of the kind that a command starts, to be completed by [`Self::load`].
+    pub(super) fn for_program(name: &MappedText, args: &[MappedText]) -> Self {
+        let (engine, kind) = args.first().and_then(|program| server_binary(program)).unzip();
+        let kind = match kind.unwrap_or(ConfigKind::Server) {
+            ConfigKind::Server if args.iter().any(|arg| arg.as_str() == "--sentinel") => ConfigKind::Sentinel,
+            kind => kind,
+        };
+        ExistingServer { engine, ..Self::new(kind, name) }
+    }
+
+    /// A server whose command is unknown. The caller adds the reason.
+    pub(super) fn unread(
+        name: &MappedText,
+        engine: Option<Engine>,
+        is_sentinel: bool,
+        loader: &mut Loader<'_>,
+    ) -> Self {
+        let kind = match engine {
+            Some(Engine::Memcached) => ConfigKind::Memcached,
+            _ if is_sentinel => ConfigKind::Sentinel,
             _ => ConfigKind::Server,
         };
-        let mut server = ExistingServer { unknowns: process.unknowns.clone(), ..Self::new(kind, name) };
-        let mut args = process.args.iter().skip(1).filter(|arg| arg.as_str() != "--sentinel").peekable();
-        if let Some(file) = args.next_if(|arg| !arg.starts_with('-')) {
-            server.include(file, process, loader);
-        }
-        let mut options = name.with_text("");
-        for arg in args {
-            match arg.strip_prefix(if kind == ConfigKind::Memcached { "-" } else { "--" }) {
-                Some(option) => {
-                    options.push_str("\n");
-                    options.push(&arg.slice_ref(if kind == ConfigKind::Memcached { arg } else { option }));
-                }
-                None => {
-                    options.push_str(" ");
-                    options.push(&arg.align(&quote_conf(arg.as_bytes()).unwrap_or_default()));
-                }
-            }
-        }
-        let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::ServerFlags };
-        server.add_config(&options, syntax, process, loader);
+        let mut server = ExistingServer { engine, ..Self::new(kind, name) };
+        server.add_config(&name.with_text(""), Syntax::ServerFlags, &Process::default(), loader);
         server
+    }
+
+    /// Reads the arguments of `process` as this server's release does, and the files that they name.
+    pub(super) fn load(&mut self, process: &Process, loader: &mut Loader<'_>) -> Vec<UnreadFile> {
+        let command = match process.args.split_first() {
+            Some((program, args)) if self.kind == ConfigKind::Memcached => {
+                CommandLine::memcached(program, args)
+            }
+            Some((_, args)) => CommandLine::redis(args, self.release.map(|release| release.value)),
+            None => CommandLine::default(),
+        };
+        if let Some(runtime) = &mut self.runtime {
+            let absolute = |file: &MappedText| {
+                Some(Spanned::new(normalize(&process.working_dir.join(file.known()?)), file.span()))
+            };
+            runtime.config_file = command.file.as_ref().and_then(absolute);
+            runtime.working_dir = Some(process.working_dir.clone());
+        }
+        self.unknowns.extend_from_slice(&process.unknowns);
+        let mut reader = ConfigReader::new(self, process, loader);
+        reader.add_command_line(&command);
+        reader.finish()
     }
 
     /// Appends lines in the format of the server's file, and the files that they refer to. `syntax` is how the user
@@ -133,41 +166,9 @@ impl ExistingServer {
         process: &Process,
         loader: &mut Loader<'_>,
     ) {
-        let (index, doc) = (self.docs.len(), ConfDoc::parse(text.as_str()));
-        let id = loader.sources.add_mapped(text, syntax);
-        self.docs.push((id, doc.clone()));
-        if self.kind == ConfigKind::Acl {
-            self.acl_file = Some((id, AclFile::parse(text.as_str())));
-        }
-        for (line, directive) in doc.directives() {
-            self.order.push((index, line));
-            let [arg] = directive.args.as_slice() else { continue };
-            let path = || text.slice(arg.span.range()).align(&arg.to_string_lossy());
-            if directive.has_name("include") {
-                self.include(&path(), process, loader);
-            } else if directive.has_name("aclfile") && !arg.value.is_empty() {
-                match process.files.read(
-                    &process.working_dir.join(path().as_str()),
-                    FileKind::ServerConfig,
-                    loader,
-                ) {
-                    Ok(users) => {
-                        self.acl_file = Some((
-                            loader.sources.add_mapped(&users, Syntax::RedisConf),
-                            AclFile::parse(users.as_str()),
-                        ));
-                    }
-                    Err(error) => {
-                        let scope = UnknownScope::Setting("user".to_owned());
-                        self.unknowns.push(Unknown::new(
-                            scope,
-                            path().span(),
-                            format!("cannot read its ACL file: {error}"),
-                        ));
-                    }
-                }
-            }
-        }
+        let mut reader = ConfigReader::new(self, process, loader);
+        reader.add_text(text, syntax);
+        reader.finish();
     }
 
     /// Puts lines before all others: the defaults that an image compiles in.
@@ -175,22 +176,6 @@ impl ExistingServer {
         let own_lines = self.order.len();
         self.add_config(text, Syntax::ServerFlags, &Process::default(), loader);
         self.order.rotate_left(own_lines);
-    }
-
-    fn include(&mut self, pattern: &MappedText, process: &Process, loader: &mut Loader<'_>) {
-        let unreadable = |error: &dyn std::fmt::Display| {
-            Unknown::new(UnknownScope::AnySetting, pattern.span(), format!("cannot read this file: {error}"))
-        };
-        if self.docs.len() > MAX_FILES {
-            return self.unknowns.push(unreadable(&"too many files include each other"));
-        }
-        let paths = process.files.glob(&process.working_dir.join(pattern.as_str()), loader);
-        for path in paths.map_err(|error| self.unknowns.push(unreadable(&error))).unwrap_or_default() {
-            match process.files.read(&path, FileKind::ServerConfig, loader) {
-                Ok(text) => self.add_config(&text, Syntax::RedisConf, process, loader),
-                Err(error) => self.unknowns.push(unreadable(&error)),
-            }
-        }
     }
 
     pub(crate) fn address(&self) -> Option<&str> {
