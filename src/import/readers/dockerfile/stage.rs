@@ -88,7 +88,10 @@ impl<'a> Builder<'a> {
         let image = self.global_args.interpolate(&image.slice_ref(image.trim_matches('"')), self.budget)?;
         self.stage = match self.finished.get(&image.to_lowercase()) {
             Some(parent) => Stage { has_own_command: false, ..parent.clone() },
-            None => Stage { container: Container { image, ..Container::default() }, ..Stage::default() },
+            None => Stage {
+                container: Container { image, is_built: true, ..Container::default() },
+                ..Stage::default()
+            },
         };
         Ok(())
     }
