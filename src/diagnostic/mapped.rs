@@ -59,6 +59,11 @@ impl MappedText {
         &self.text
     }
 
+    /// The bytes of the text and its source map.
+    pub(crate) fn heap_size(&self) -> usize {
+        self.len() + size_of_val(self.segments.as_slice())
+    }
+
     /// The most restricted provenance of its parts.
     pub fn provenance(&self) -> Provenance {
         self.segments.iter().map(|segment| segment.provenance).max().unwrap_or(Provenance::Derived)

@@ -76,6 +76,8 @@ pub(crate) struct Loader<'a> {
     pub files: &'a dyn RepositoryFiles,
     pub sources: Sources,
     pub diagnostics: Diagnostics,
+    /// The work spent on following scripts, which is limited for the whole stack.
+    pub(super) script_work: usize,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -85,6 +87,7 @@ impl<'a> Loader<'a> {
             files,
             sources: Sources::default(),
             diagnostics: Diagnostics::default(),
+            script_work: 0,
             loaded: BTreeMap::new(),
         }
     }

@@ -11,6 +11,8 @@ use crate::import::{FileKind, Loader, ReadError, Unknown};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FileSystem {
     entries: BTreeMap<PathBuf, Spanned<FileEntry>>,
+    /// Whether the image is one that we know, so that it has no files outside the system's directories.
+    pub is_stock_image: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -59,6 +61,24 @@ impl FileSystem {
             self.entries.remove(&path);
         }
         self.insert(path, entry, span);
+    }
+
+    /// Removes the entries at and below a path.
+    pub(super) fn remove(&mut self, path: &Path) {
+        let paths: Vec<PathBuf> = self.entries_below(path).map(|(below, _)| path.join(below)).collect();
+        for path in paths {
+            self.entries.remove(&path);
+        }
+    }
+
+    /// Roughly the bytes that `clone` allocates. File contents are shared.
+    pub(super) fn clone_size(&self) -> usize {
+        const RECORD_BYTES: usize = 200;
+        let edits = |entry: &FileEntry| if let FileEntry::Edited(_, edits) = entry { edits.len() } else { 0 };
+        self.entries
+            .iter()
+            .map(|(path, entry)| path.as_os_str().len() + RECORD_BYTES * (1 + edits(entry)))
+            .sum()
     }
 
     /// What is at a path.

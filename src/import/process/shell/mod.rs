@@ -1,5 +1,26 @@
 //! Works out what a start script does, without running it.
+//!
+//! This is an abstract interpreter: a value may be unknown, and what is not understood makes unknown what it may touch.
+//! It describes the first start, and one that succeeds, so `set -e` and `set -u` are ignored.
 
+mod builtins;
+mod condition;
+mod expand;
+mod facts;
+mod files;
+mod flow;
+mod join;
+mod lexer;
+mod programs;
+mod state;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod text;
+mod utilities;
+mod word;
+
+use self::state::Interpreter;
 use super::Process;
 use crate::diagnostic::{MappedText, Span};
 use crate::import::{Loader, Unknown};
@@ -11,7 +32,7 @@ pub(crate) struct Invocation {
     pub(in crate::import) process: Process,
     /// Whether the traced command ends when this one returns.
     pub is_last_command: bool,
-    /// The command, if a shell stays its parent and has no `trap`.
+    /// The command, if a shell stays its parent and has no `trap`. `sh` is taken to be Debian's dash.
     pub shell_parent: Option<Span>,
 }
 
@@ -31,17 +52,19 @@ pub(crate) struct Trace {
 pub(in crate::import) fn trace(
     process: Process,
     is_target: &dyn Fn(&str) -> bool,
-    _: &mut Loader<'_>,
+    loader: &mut Loader<'_>,
 ) -> Trace {
-    let called = process.args.first().is_some_and(|program| is_target(program));
-    let invocation =
-        called.then(|| Invocation { process: process.clone(), is_last_command: true, shell_parent: None });
-    Trace {
-        invocations: invocation.into_iter().collect(),
-        unfollowed: Vec::new(),
-        remote_changes: Vec::new(),
-        end: process,
+    let args = process.args.clone();
+    let mut shell = Interpreter::new(process, is_target, loader);
+    shell.run(&args);
+    if let Some(limit) = shell.limit() {
+        shell.lose_track(limit);
     }
+    let invocations =
+        std::mem::take(&mut shell.state.calls).into_iter().map(|call| shell.finish(call)).collect();
+    let mut end = shell.process(args);
+    shell.mark_used(&mut end.env);
+    Trace { invocations, unfollowed: shell.notes.unfollowed, remote_changes: shell.notes.remote_changes, end }
 }
 
 /// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a
