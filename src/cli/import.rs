@@ -11,7 +11,7 @@ use crate::files::{check_can_create, write_atomic, write_secrets};
 use crate::import::Stack;
 use crate::live::{Address, Credentials, TlsClient};
 use crate::pipeline::clock::today;
-use crate::pipeline::import::import;
+use crate::pipeline::import::{Severity, import};
 use crate::pipeline::input::read_stack;
 use crate::pipeline::live_import::LiveImport;
 use crate::report::table::TextTable;
@@ -86,11 +86,22 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     if args.report {
         let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
-            table.row([line.location.as_str(), line.name.as_str(), &line.outcome.to_string()]);
+            table.row([
+                format!("{}:{}", line.file, line.line).as_str(),
+                line.name.as_str(),
+                &line.outcome.to_string(),
+            ]);
         }
         output.eprint(table.render(output.terminal_width()));
     }
-    output.print_warnings(&imported.notes);
+    for note in &imported.notes {
+        output.eprint(format!("{note}\n"));
+    }
+    let exit = exit.most_severe(match imported.severity() {
+        Severity::Warning => Exit::Clean,
+        Severity::Error => Exit::Findings,
+        Severity::Unknown => Exit::Unchecked,
+    });
     let mut missing_variables = imported.secrets.names();
     if let Some(path) = &args.secrets {
         let variables: Vec<_> = imported.secrets.variables().collect();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use crate::diagnostic::{Diagnostic, Location, builtin};
 use crate::import::{Stack, server_files_from_state};
 use crate::live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
@@ -54,6 +55,9 @@ impl LiveImport<'_> {
                     summary.servers_read += 1;
                 }
                 Err(reason) => {
+                    let title = format!("the spec lacks {address}, which could not be read");
+                    let location = Location::Named(address.to_string());
+                    stack.diagnostics.push(Diagnostic::at(builtin::PARTLY_CHECKED, location, title));
                     summary.failures.push((address.clone(), reason + &failure_help(&state, use_login)));
                 }
             }

@@ -4,12 +4,29 @@ use std::collections::BTreeSet;
 
 use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
 use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, quoted_list};
-use crate::import::{ConfigKind, ExistingServer, LAYOUT_DIRECTIVES};
+use crate::import::{ConfigKind, ExistingServer};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::fix::{FixOutcome, diagnostic_key, is_template};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported_minors};
 use crate::spec::parse::{is_json, root_key_occurrences};
+
+/// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
+const LAYOUT_DIRECTIVES: [&str; 13] = [
+    "port",
+    "bind",
+    "dir",
+    "replicaof",
+    "slaveof",
+    "cluster-enabled",
+    "replica-announce-ip",
+    "slave-announce-ip",
+    "replica-announce-port",
+    "slave-announce-port",
+    "cluster-announce-ip",
+    "include",
+    "aclfile",
+];
 
 /// A deployment or a sentinel set.
 struct VersionedGroup<'m> {

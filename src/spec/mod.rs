@@ -30,6 +30,7 @@ pub(crate) use memory_files::MemoryFiles;
 pub use merge::UNSET;
 pub(crate) use names::{Account, NAME_PATTERN, is_env_var};
 pub use records::*;
+pub(crate) use scalars::is_reserved_variable;
 pub use scalars::{Date, Port, SecretRef, SecretTable};
 pub(crate) use scalars::{UserPassword, literal_secret_error};
 pub(crate) use secrets::literal_secrets;

@@ -407,7 +407,7 @@ fn unknown_reference(key: &Spanned<String>) -> Diagnostic {
 
 /// Whether a variable has a special meaning when start.sh runs: for shells, the programs that they call, systemd, or
 /// start.sh itself.
-fn is_reserved_variable(name: &str) -> bool {
+pub(crate) fn is_reserved_variable(name: &str) -> bool {
     const RESERVED: &str = "PATH IFS ENV HOME PWD OLDPWD LANG LANGUAGE TMPDIR OPTIND OPTARG OPTERR PPID PS1 PS2 PS3 PS4 LINENO \
                           UID EUID GROUPS SHELLOPTS BASHOPTS BASHPID BASH FUNCNEST RANDOM SECONDS POSIXLY_CORRECT \
                           NOTIFY_SOCKET _";

@@ -105,3 +105,20 @@ fn a_server_with_tls_is_imported() {
     let drift = run_cli(dir.path(), &["drift", "shop.toml", "--cacert", &ca_cert]);
     assert!(drift.status.success(), "{}\n{spec}", String::from_utf8_lossy(&drift.stdout));
 }
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_login_that_cannot_be_imported_is_reported() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    for (launch, code, note) in [
+        (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "`ACL LIST`"),
+        (server.launch().line("user default on nopass ~* &* +@all -config"), 3, "`CONFIG GET`"),
+        (server.launch_sentinel().line("user ops on >word +@all"), 1, "a login is lost: `user ops`"),
+    ] {
+        let running = launch.start();
+        let output = run_cli(Path::new("."), &["import", "--live", &format!("127.0.0.1:{}", running.port())]);
+        let [spec, printed] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        assert_eq!(output.status.code(), Some(code), "{printed}");
+        assert!(spec.contains(note) && printed.contains(note), "{spec}");
+    }
+}

@@ -4,8 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::import::{ConfigKind, ExistingServer, Loader, Stack};
-use crate::live::{Address, ClusterNode, LiveSettings, NodeState, SentinelState, ServerState, cluster_nodes};
+use crate::diagnostic::Span;
+use crate::import::{ConfigKind, ExistingServer, Loader, Stack, Unknown, UnknownScope};
+use crate::live::{
+    Address, ClusterNode, Identity, LiveSettings, NodeState, RequestError, SentinelState, ServerState,
+    cluster_nodes,
+};
 use crate::model::users::password_hash;
 use crate::servers::catalog::memcached::{self, OptionSyntax};
 use crate::servers::catalog::sentinel::{self, SentinelScope};
@@ -16,14 +20,14 @@ use crate::servers::value::{
 };
 use crate::spec::MemoryFiles;
 
-/// Fails if the server's settings could not be read.
+/// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
 pub(crate) fn server_files_from_state(
     stack: &mut Stack,
     address: &Address,
     state: &NodeState,
 ) -> Result<ExistingServer, String> {
     let (kind, identity, text) = match state {
-        NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(state)?),
+        NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(address, state)),
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
         NodeState::Memcached(state) => {
             let rows = state.settings.as_ref().ok_or(
@@ -62,9 +66,36 @@ pub(crate) fn server_files_from_state(
     let mut files = ExistingServer::from_file(kind, &file, &mut loader);
     stack.sources = loader.sources;
     let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
+    files.unknowns.extend(refused_commands(state, files.declaration.span));
     files.addresses.push(address.host.clone());
     files.live = Some(LiveServerInfo { target: identity.target(), shard });
     Ok(files)
+}
+
+fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
+    // Sentinels got both commands in the same version.
+    let has_commands = |identity: &Identity| {
+        sentinel::behaviour(identity.target(), identity.version).is_none_or(|behaviour| behaviour.users)
+    };
+    let (settings, users) = match state {
+        NodeState::Server(state) => (&state.settings, &state.users),
+        NodeState::Sentinel(state) if has_commands(&state.identity) => (&state.settings, &state.users),
+        NodeState::Sentinel(_) => {
+            return vec![Unknown::new(
+                UnknownScope::AnySetting,
+                span,
+                "Sentinel 6.0 does not show its settings or its password",
+            )];
+        }
+        NodeState::Memcached(_) | NodeState::Unknown(_) => return Vec::new(),
+    };
+    let unknown = |scope, what: &str, error: Option<&RequestError>| {
+        Some(Unknown::new(scope, span, format!("cannot read its {what}: {}", error?)))
+    };
+    let settings = unknown(UnknownScope::AnySetting, "settings with `CONFIG GET`", settings.as_ref().err());
+    let users =
+        unknown(UnknownScope::Setting("user".to_owned()), "users with `ACL LIST`", users.as_ref().err());
+    settings.into_iter().chain(users).collect()
 }
 
 /// What a running server reports besides its settings.
@@ -106,14 +137,14 @@ fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
     }
 }
 
-fn server_conf(state: &ServerState) -> Result<String, String> {
-    let settings = state.settings.as_ref().map_err(|error| format!("CONFIG GET: {error}"))?;
+fn server_conf(address: &Address, state: &ServerState) -> String {
+    let settings = state.settings.clone().unwrap_or_default();
     let users = state.users.as_ref().map(|users| users.0.as_slice()).unwrap_or_default();
     let identity = &state.identity;
     let target = identity.target();
     let password = settings.get("requirepass").filter(|password| !password.is_empty());
     let defaults = Defaults::for_versions(target, target.versions);
-    let mut text = String::new();
+    let mut text = if state.settings.is_ok() { String::new() } else { format!("port {}\n", address.port) };
     let mut seen = BTreeSet::new();
     for name in settings.names() {
         let Some(directive) = catalog::directive(target, name) else { continue };
@@ -138,6 +169,11 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
             push_directive(&mut text, facts.name, &args);
         }
     }
+    push_users(&mut text, users, password);
+    text
+}
+
+fn push_users(text: &mut String, users: &[Vec<u8>], password: Option<&[u8]>) {
     // `ACL LIST` shows only hashes. Replace the hash of `requirepass` with the password, so both share one variable.
     let known_password = password.map(|password| {
         let hash = format!("#{}", password_hash(password));
@@ -153,7 +189,7 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
         // Skip the implicit default user.
         if is_default
             && ["on", "~*", "+@all"].iter().all(|word| words.contains(word))
-            && words.iter().any(|word| *word == "nopass" || is_password(word))
+            && words.iter().any(|word| (*word == "nopass" && password.is_none()) || is_password(word))
             && words[2..].iter().all(is_default_rule)
         {
             continue;
@@ -162,9 +198,8 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
             Some((hash, password)) if hash == word => password.clone().into_bytes(),
             _ => word.as_bytes().to_vec(),
         });
-        push_directive(&mut text, "user", &args.collect::<Vec<_>>());
+        push_directive(text, "user", &args.collect::<Vec<_>>());
     }
-    Ok(text)
 }
 
 fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
@@ -207,5 +242,6 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Str
             add(&[name, &value]);
         }
     }
+    push_users(&mut text, state.users.as_ref().map_or(&[], |users| &users.0), None);
     Ok(text)
 }

@@ -1,6 +1,7 @@
 //! Finds the server that an address in another server's configuration refers to.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::instance::ImportedInstance;
@@ -10,7 +11,7 @@ use crate::model::runtime::{NetworkMode, Platform};
 const DOCKER_HOST: &str = "host.docker.internal";
 
 /// The index of the Redis or Valkey server that `client` reaches at this address.
-pub(super) fn find_server(
+pub(crate) fn find_server(
     instances: &[ImportedInstance<'_>],
     client: &ImportedInstance<'_>,
     host: &str,
@@ -87,4 +88,33 @@ impl ImportedInstance<'_> {
             is_same_host || self.is_container() || self.address.as_deref().is_none_or(is_loopback)
         }
     }
+}
+
+/// A primary's file rarely states its address. If only one file fits the address that replicas and sentinels use, gives
+/// it that address. Returns the indexes of these primaries.
+pub(crate) fn assume_primary_addresses(instances: &mut [ImportedInstance<'_>]) -> Vec<usize> {
+    let mut unmatched: BTreeMap<u16, BTreeSet<String>> = BTreeMap::new();
+    for client in &*instances {
+        let monitored = client.monitored.values().filter_map(|monitored| monitored.primary.clone());
+        for (host, port) in monitored.map(|(host, port)| (host.value, port)).chain(client.replica_of.clone())
+        {
+            if !is_loopback(&host) && find_server(instances, client, &host, port).is_none() {
+                unmatched.entry(port).or_default().insert(host);
+            }
+        }
+    }
+    let mut assumed = Vec::new();
+    for (port, mut hosts) in unmatched.into_iter().filter(|(_, hosts)| hosts.len() == 1) {
+        let mut candidates = instances.iter_mut().enumerate().filter(|(_, server)| {
+            server.is_data_server()
+                && server.port == port
+                && server.address.is_none()
+                && server.replica_of.is_none()
+        });
+        if let (Some((index, primary)), None) = (candidates.next(), candidates.next()) {
+            primary.address = hosts.pop_first();
+            assumed.push(index);
+        }
+    }
+    assumed
 }

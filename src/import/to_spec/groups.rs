@@ -185,7 +185,7 @@ fn add_monitors(instances: &[ImportedInstance<'_>], groups: &mut Vec<ServerGroup
                 Some(position) => position,
                 None if address.is_none() => continue,
                 None => {
-                    let empty = ServerGroup::new(String::new(), Vec::new(), TopologyKind::Sentinel);
+                    let empty = ServerGroup::new("main".to_owned(), Vec::new(), TopologyKind::Sentinel);
                     groups.push(ServerGroup { unimported_primary: address, ..empty });
                     groups.len() - 1
                 }
@@ -194,7 +194,10 @@ fn add_monitors(instances: &[ImportedInstance<'_>], groups: &mut Vec<ServerGroup
             if group.topology != TopologyKind::Cluster
                 && group.master_name.get_or_insert(name.clone()) == name
             {
-                (group.name, group.topology) = (sanitize_name(name), TopologyKind::Sentinel);
+                if !sentinel.withheld_words.contains(name) {
+                    group.name = sanitize_name(name);
+                }
+                group.topology = TopologyKind::Sentinel;
                 group.sentinels.push(index);
             }
         }

@@ -1,14 +1,14 @@
 //! Extracts a server's address, role and settings from its files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::secrets::ImportedSecrets;
 use super::sentinel::{MonitoredPrimary, read_sentinel};
 use super::server::{ServerTables, read_server};
 use super::tables::as_text;
-use super::{ConfigKind, ExistingServer, memcached};
-use crate::diagnostic::Span;
+use super::{ConfigKind, ExistingServer, memcached, source_span};
+use crate::diagnostic::{Provenance, Sources, Span};
 use crate::model::runtime::Platform;
 use crate::servers::catalog::Target;
 use crate::spec::raw::{RawTable, RawValue};
@@ -26,24 +26,9 @@ pub(crate) struct ImportedInstance<'f> {
     pub config: RawTable,
     pub users: RawTable,
     pub(super) monitored: BTreeMap<String, MonitoredPrimary>,
+    /// Host and master names that identify servers, but must not be written into the spec.
+    pub(super) withheld_words: BTreeSet<String>,
 }
-
-/// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
-pub(crate) const LAYOUT_DIRECTIVES: [&str; 13] = [
-    "port",
-    "bind",
-    "dir",
-    "replicaof",
-    "slaveof",
-    "cluster-enabled",
-    "replica-announce-ip",
-    "slave-announce-ip",
-    "replica-announce-port",
-    "slave-announce-port",
-    "cluster-announce-ip",
-    "include",
-    "aclfile",
-];
 
 const ANNOUNCE_SETTINGS: [&str; 4] =
     ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
@@ -101,11 +86,31 @@ impl<'f> ImportedInstance<'f> {
             config,
             users,
             monitored,
+            withheld_words: BTreeSet::new(),
+        }
+    }
+
+    /// Keeps the settings and users on these lines out of the spec, and any name that is confidential or unknown.
+    pub(crate) fn withhold(&mut self, lines: &[Span], sources: &Sources) {
+        let is_withheld = |span: Span| {
+            lines
+                .iter()
+                .any(|line| line.source == span.source && line.start < span.end && span.start < line.end)
+        };
+        let per_primary = self.monitored.values_mut().map(|monitored| &mut monitored.settings);
+        for table in per_primary.chain([&mut self.config, &mut self.users]) {
+            table.entries.retain(|_, entry| !is_withheld(entry.value.span));
+        }
+        for (source, line) in self.files.lines() {
+            let restricted = line.args.iter().filter(|arg| {
+                sources.mapped(source_span(source, arg.span)).provenance() >= Provenance::Confidential
+            });
+            self.withheld_words.extend(restricted.map(|arg| arg.to_string_lossy().into_owned()));
         }
     }
 
     /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
-    pub(super) fn tls(&self) -> Option<RawTable> {
+    pub(super) fn tls(&self, has_peers: bool) -> Option<RawTable> {
         const KEYS: [(&str, &str); 6] = [
             ("tls-cert-file", "cert-file"),
             ("tls-key-file", "key-file"),
@@ -134,7 +139,7 @@ impl<'f> ImportedInstance<'f> {
         }
         let is_on =
             |name| matches!(self.config.get(name).map(|node| &node.value), Some(RawValue::Bool(true)));
-        if self.replica_of.is_some() || self.in_cluster {
+        if has_peers {
             tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
         }
         if self.in_cluster {

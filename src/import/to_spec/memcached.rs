@@ -16,7 +16,7 @@ const VARIABLES: [(&str, &str); 4] =
     [("USER", "--user"), ("PORT", "--port"), ("MAXCONN", "--conn-limit"), ("CACHESIZE", "--memory-limit")];
 
 /// Returns the `config` table, and the arguments that memcached would reject.
-pub(super) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
+pub(crate) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
     let (words, mut errors) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();

@@ -3,27 +3,31 @@
 mod addresses;
 mod fleet;
 mod groups;
+mod hosts;
 mod instance;
 mod memcached;
 mod names;
+mod pins;
 mod secrets;
 mod sentinel;
 mod server;
 mod single;
 mod tables;
 
+pub(crate) use addresses::{assume_primary_addresses, find_server};
 pub(crate) use fleet::{SpecDraft, build_skeleton};
-pub(crate) use instance::{ImportedInstance, LAYOUT_DIRECTIVES};
+pub(crate) use instance::ImportedInstance;
+pub(crate) use memcached::read_options as read_memcached_options;
 pub(crate) use secrets::ImportedSecrets;
 pub(crate) use single::single_server_spec;
-pub(crate) use tables::{as_text, set_path, set_path_with_span};
+pub(crate) use tables::{as_text, same_value, set_path, set_path_with_span};
 
 use super::{ConfigKind, ExistingServer};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::text::ByteRange;
 use crate::servers::text::conf::{Arg, ConfDirective};
 
-fn source_span(source: SourceId, span: ByteRange) -> Span {
+pub(crate) fn source_span(source: SourceId, span: ByteRange) -> Span {
     Span { source, start: span.start, end: span.end }
 }
 

@@ -38,7 +38,7 @@ fn without_roles<'a>(words: impl Iterator<Item = &'a str>, fallback: &str) -> St
 }
 
 /// Derives a name from the file name or else its directory, ignoring numbers and generic words.
-pub(super) fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
+fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
     const GENERIC_WORDS: [&str; 14] = [
         "redis",
         "valkey",

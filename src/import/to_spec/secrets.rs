@@ -2,70 +2,101 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::LazyLock;
 
-use crate::diagnostic::Span;
-use crate::spec::is_env_var;
+use regex::Regex;
+
+use crate::diagnostic::{Provenance, Sources, Span};
 use crate::spec::raw::{RawNode, RawTable, RawValue};
+use crate::spec::{SecretRef, is_env_var, is_reserved_variable};
 
 /// Maps each password found to the environment variable that replaces it.
 #[derive(Default)]
 pub struct ImportedSecrets {
-    variables: BTreeMap<Vec<u8>, String>,
+    /// Shows where each password comes from. Without it, all of them count as literals.
+    sources: Option<Sources>,
+    variables: BTreeMap<Vec<u8>, Variable>,
     /// The spans to redact.
     pub spans: Vec<Span>,
 }
 
+struct Variable {
+    name: String,
+    /// False if we only have a placeholder for the password.
+    is_known: bool,
+}
+
 impl fmt::Debug for ImportedSecrets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.variables.values()).finish()
+        f.debug_list().entries(self.names()).finish()
     }
 }
 
 impl ImportedSecrets {
+    pub(crate) fn new(sources: &Sources) -> Self {
+        ImportedSecrets { sources: Some(sources.clone()), ..Self::default() }
+    }
+
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
         self.spans.push(span);
-        // A placeholder such as `${NAME}` already names a variable, so keep that name.
-        let placeholder = placeholder_name(password);
-        let name = placeholder.unwrap_or(name);
-        let taken =
-            |name: &String| placeholder.is_none() && self.variables.values().any(|other| other == name);
-        let numbered = (2..).map(|number| format!("{name}_{number}"));
-        let unused_name = std::iter::once(name.to_owned()).chain(numbered).find(|name| !taken(name));
-        let variable = self
-            .variables
-            .entry(password.to_vec())
-            .or_insert_with(|| unused_name.unwrap_or_default())
-            .clone();
+        if !self.variables.contains_key(password) {
+            let variable = self.new_variable(&String::from_utf8_lossy(password), name, span);
+            self.variables.insert(password.to_vec(), variable);
+        }
         let mut table = RawTable::default();
-        table.set("env", RawValue::Text(variable), span);
+        table.set("env", RawValue::Text(self.variables[password].name.clone()), span);
         RawNode { value: RawValue::Table(table), span }
     }
 
+    fn new_variable(&self, password: &str, fallback: &str, span: Span) -> Variable {
+        let is_known = self.sources.iter().all(|sources| !sources.mapped(span).has(Provenance::Unknown));
+        let own_name = if is_known {
+            self.sources.as_ref().and_then(|sources| variable_at(sources, span, password))
+        } else {
+            password.strip_prefix("${").and_then(|name| name.strip_suffix('}'))
+        };
+        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name);
+        let base = own_name.into_iter().chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
+        let taken = self.names();
+        let numbered = (2..usize::MAX).map(|number| format!("{base}_{number}"));
+        let name =
+            std::iter::once(base.to_owned()).chain(numbered).find(|name| !taken.contains(name.as_str()));
+        Variable { name: name.unwrap_or_default(), is_known }
+    }
+
     pub fn names(&self) -> BTreeSet<&str> {
-        self.variables.values().map(String::as_str).collect()
+        self.variables.values().map(|variable| variable.name.as_str()).collect()
     }
 
     /// Each variable with its password, if that is known: a placeholder only has a name.
     pub fn variables(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        let known = self.variables.iter().filter(|(password, _)| placeholder_name(password).is_none());
-        known.map(|(password, name)| (name.as_str(), password.as_slice()))
+        let known = self.variables.iter().filter(|(_, variable)| variable.is_known);
+        known.map(|(password, variable)| (variable.name.as_str(), password.as_slice()))
+    }
+
+    /// The password or placeholder that a reference replaces.
+    pub(crate) fn resolve(&self, reference: &SecretRef) -> Option<&[u8]> {
+        let SecretRef::Env(name) = reference else { return None };
+        self.variables
+            .iter()
+            .find(|(_, variable)| variable.name == *name)
+            .map(|(password, _)| password.as_slice())
     }
 }
 
-/// The variable in `$NAME`, `${name}`, `${name:-default}`, `$(name)` or `{{host.name}}`. Without brackets, a lowercase
-/// name is more likely a literal password.
-fn placeholder_name(password: &[u8]) -> Option<&str> {
-    let text = std::str::from_utf8(password).ok()?;
-    if let Some(inner) = text.strip_prefix("{{").and_then(|text| text.strip_suffix("}}")) {
-        let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
-        return inner.rsplit(is_separator).find(|name| name.starts_with(|c: char| !c.is_ascii_digit()));
-    }
-    let text = text.strip_prefix('$')?;
-    let inner = match text.as_bytes() {
-        [b'{', .., b'}'] | [b'(', .., b')'] => text[1..text.len() - 1].split(':').next()?,
-        _ if text.bytes().any(|byte| byte.is_ascii_lowercase()) => return None,
-        _ => text,
-    };
-    is_env_var(inner).then_some(inner)
+/// The variable that a known password was expanded from, or is assigned to.
+fn variable_at<'s>(sources: &'s Sources, span: Span, password: &str) -> Option<&'s str> {
+    static EXPANSION: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"^["'>]*\$+(?:(\w+)|\((\w+)\)|\{(\w+)[^}]*\})["']*$"#).expect("the pattern is valid")
+    });
+    static ASSIGNMENT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"\b([A-Z][A-Z0-9_]+)(?::-|=|: +)["']?$"#).expect("the pattern is valid")
+    });
+
+    let written = sources.resolve(span);
+    let before = || ASSIGNMENT.captures(sources.slice(Span { start: 0, end: written.start, ..written }));
+    let name = EXPANSION.captures(sources.slice(written)).or_else(before)?.iter().flatten().last()?.as_str();
+    // A password can look like a variable.
+    (!password.contains(name)).then_some(name)
 }

@@ -62,7 +62,7 @@ pub(super) fn read_sentinel(
             _ if known.is_some_and(|known| known.owner == SettingOwner::Server) => {}
             (_, monitored, _) => {
                 let span = args_span(*source, args, line);
-                let value = if known.is_some_and(|known| known.secret) {
+                let value = if known.is_some_and(|known| known.secret) && words != [""] {
                     let value = args.last().map(|arg| arg.value.clone()).unwrap_or_default();
                     secrets.reference(&value, &password_variable(&name), span)
                 } else {

@@ -122,7 +122,7 @@ impl ServerTables {
                     passwords.push(reference);
                 }
                 rule => {
-                    if matches!(rule, AclRule::ResetPass | AclRule::Reset) {
+                    if matches!(rule, AclRule::ResetPass | AclRule::Reset | AclRule::NoPass) {
                         passwords.clear();
                     }
                     let text = write_rule(rule).unwrap_or_default();

@@ -51,3 +51,20 @@ pub(crate) fn as_text(value: &RawValue) -> Option<String> {
         _ => None,
     }
 }
+
+/// Equality without regard to spans.
+pub(crate) fn same_value(a: &RawValue, b: &RawValue) -> bool {
+    match (a, b) {
+        (RawValue::List(a), RawValue::List(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_value(&a.value, &b.value))
+        }
+        (RawValue::Table(a), RawValue::Table(b)) => {
+            a.entries.len() == b.entries.len()
+                && a.entries
+                    .iter()
+                    .zip(&b.entries)
+                    .all(|((key, a), (other, b))| key == other && same_value(&a.value.value, &b.value.value))
+        }
+        (a, b) => a == b,
+    }
+}

@@ -1,8 +1,6 @@
 //! Formats an imported spec: keys in the order of the language reference, short tables inline, long ones as sections.
 
-use std::collections::BTreeMap;
-
-use toml_edit::{DocumentMut, Item, Key, Value};
+use toml_edit::{DocumentMut, Item, Value};
 
 use crate::spec::raw::{RawTable, RawValue};
 use crate::spec::{MemcachedSpec, MonitorSpec, RedisSpec, SentinelsSpec, Spec};
@@ -10,31 +8,20 @@ use crate::spec::{MemcachedSpec, MonitorSpec, RedisSpec, SentinelsSpec, Spec};
 /// A table that would make a longer line becomes a section.
 const MAX_INLINE_WIDTH: usize = 100;
 
-/// `comments` are keyed by the dotted path of the entry that they precede: `redis.sessions.shards`.
-pub(super) fn to_toml(root: &RawTable, comments: &BTreeMap<String, String>) -> String {
-    DocumentMut::from(to_section(&[], root, comments)).to_string()
+pub(super) fn to_toml(root: &RawTable) -> String {
+    DocumentMut::from(to_section(&[], root)).to_string()
 }
 
-fn to_section(path: &[&str], table: &RawTable, comments: &BTreeMap<String, String>) -> toml_edit::Table {
+fn to_section(path: &[&str], table: &RawTable) -> toml_edit::Table {
     let mut section = toml_edit::Table::new();
     section.set_implicit(!table.entries.is_empty());
     for (name, raw) in sorted_entries(path, table) {
         let path = [path, &[name]].concat();
-        let lines = comments.get(&path.join(".")).into_iter().flat_map(|comment| comment.lines());
-        let comment: String = lines.flat_map(|line| ["# ", line, "\n"]).collect();
-        let mut key = Key::new(name);
         let item = match raw {
-            RawValue::Table(table) if !is_inline(&path, table) => {
-                let mut child = to_section(&path, table, comments);
-                child.decor_mut().set_prefix(format!("\n{comment}"));
-                Item::Table(child)
-            }
-            _ => {
-                key.leaf_decor_mut().set_prefix(comment);
-                Item::Value(to_value(&path, raw))
-            }
+            RawValue::Table(table) if !is_inline(&path, table) => Item::Table(to_section(&path, table)),
+            _ => Item::Value(to_value(&path, raw)),
         };
-        section.insert_formatted(&key, item);
+        section.insert(name, item);
     }
     section
 }
@@ -98,16 +85,15 @@ mod tests {
     #[test]
     fn short_tables_are_lines_and_deployments_are_sections() {
         let text = "format = 1\nname = \"x\"\n\n[hosts]\na = { address = \"10.0.0.1\" }\n\n\
-                    [redis.s]\nversion = \"7.2\"\n# two of them\nhosts = [\"a\", \"a\"]\n\
+                    [redis.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\"]\n\
                     config = { \"a b\" = \"c\", hz = 20 }\n";
-        let comments = BTreeMap::from([("redis.s.hosts".to_owned(), "two of them".to_owned())]);
-        assert_eq!(to_toml(&read(text), &comments), text);
+        assert_eq!(to_toml(&read(text)), text);
     }
 
     #[test]
     fn long_tables_are_sections() {
         let config = (10..20).fold(String::new(), |text, n| text + &format!("setting-{n} = {n}\n"));
-        let text = format!("\n[redis.s]\nversion = \"7.2\"\n\n[redis.s.config]\n{config}");
-        assert_eq!(to_toml(&read(&text), &BTreeMap::new()), text);
+        let text = format!("[redis.s]\nversion = \"7.2\"\n\n[redis.s.config]\n{config}");
+        assert_eq!(to_toml(&read(&text)), text);
     }
 }

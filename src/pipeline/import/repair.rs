@@ -1,105 +1,76 @@
-//! Makes an imported spec pass `check`.
+//! Removes what a spec cannot have, and allows the warnings that the servers already run with.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
 use super::compile_table;
-use crate::diagnostic::{Diagnostic, Sources, Span};
+use crate::check::rules::{memcached_everywhere, open_memcached, open_udp, unseen_include};
+use crate::diagnostic::{Diagnostic, Level, Owner, Rule, RuleGroup, Sources, Span};
 use crate::import::{SpecDraft, set_path};
 use crate::spec::Date;
 use crate::spec::raw::{RawTable, RawValue};
 
 /// The base limit on repair rounds. Several are needed, because some errors only appear once others are gone. Each node
-/// adds one more round.
+/// adds one more round, because a diagnostic that several deployments share is reported for one at a time.
 const BASE_ROUNDS: usize = 8;
 
-/// Removes the settings that cause errors and returns their spans. Allows the lints that fire, since the servers
-/// already run that way. If a password line was lost, `open-server` and `open-user` stay enabled.
-pub(super) fn make_valid(
-    draft: &mut SpecDraft,
-    sources: &Sources,
-    lost_password: bool,
-    today: Date,
-) -> Vec<Span> {
-    let must_report = |rule| {
-        lost_password
-            && [crate::check::rules::open_server::RULE, crate::check::rules::open_user::RULE].contains(&rule)
-    };
-    let mut removed = Vec::new();
-    // Errors hide each other, and a diagnostic that several deployments share is reported for one at a time.
+/// Returns the names of the rules that it allowed. What it removes shows up in the comparison with the input.
+pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> BTreeSet<&'static str> {
+    let mut allowed = BTreeSet::new();
     for _ in 0..BASE_ROUNDS + draft.nodes.len() {
-        let (before, compiled) = (draft.root.clone(), compile_table(&draft.root, sources, today));
-        let (lints, errors): (Vec<_>, Vec<_>) =
-            compiled.diagnostics.iter().partition(|diagnostic| diagnostic.rule.is_lint());
-        removed.extend(errors.iter().filter_map(|diagnostic| comment_out(draft, diagnostic)));
+        let (before, diagnostics) =
+            (draft.root.clone(), compile_table(&draft.root, sources, today).diagnostics);
+        let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+        for span in errors.filter_map(Diagnostic::span).filter(|span| span.start < span.end) {
+            remove_entries(&mut draft.root, span);
+        }
         if draft.root == before {
-            lints
-                .iter()
-                .filter(|diagnostic| !must_report(diagnostic.rule))
-                .for_each(|diagnostic| allow_lint(draft, diagnostic));
+            // One rule can report both errors and warnings.
+            let has_error =
+                |rule| diagnostics.iter().any(|other| other.rule == rule && other.level == Level::Error);
+            for diagnostic in
+                diagnostics.iter().filter(|found| may_allow(found.rule) && !has_error(found.rule))
+            {
+                allow(draft, diagnostic);
+                allowed.insert(diagnostic.rule.name);
+            }
         }
         if draft.root == before {
             break;
         }
     }
-    removed
+    allowed
 }
 
-fn allow_lint(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
-    let mut path = vec!["lints", diagnostic.rule.name];
-    let owner = diagnostic.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
-    let section = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|section| {
-        matches!(draft.root.get(section).map(|node| &node.value), Some(RawValue::Table(table)) if table.get(&owner).is_some())
+fn may_allow(rule: &'static Rule) -> bool {
+    let is_about_security = matches!(rule.group, RuleGroup::Security | RuleGroup::Acl)
+        || [open_memcached::RULE, open_udp::RULE, memcached_everywhere::RULE, unseen_include::RULE]
+            .contains(&rule);
+    rule.is_lint() && rule.level != Level::Error && !is_about_security
+}
+
+fn allow(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
+    let record = diagnostic.owner.as_ref().and_then(|owner| {
+        let is_sentinels = matches!(owner, Owner::Sentinels(_));
+        draft
+            .nodes
+            .keys()
+            .find(|(section, name, _)| name == owner.name() && (*section == "sentinels") == is_sentinels)
     });
-    if let Some(section) = section {
-        path.splice(0..0, [section, owner.as_str()]);
+    let record = record.map(|(section, name, _)| vec![*section, name]).unwrap_or_default();
+    for (key, value) in [("level", "allow"), ("reason", "imported")] {
+        let path = [&record[..], &["lints", diagnostic.rule.name, key]].concat();
+        set_path(&mut draft.root, &path, RawValue::Text(value.to_owned()));
     }
-    let mut level = RawTable::default();
-    level.set("level", RawValue::Text("allow".to_owned()), Span::default());
-    level.set("reason", RawValue::Text("imported".to_owned()), Span::default());
-    set_path(&mut draft.root, &path, RawValue::Table(level));
 }
 
-/// Replaces the entry that caused an error with a comment, and returns the error's span.
-fn comment_out(draft: &mut SpecDraft, diagnostic: &Diagnostic) -> Option<Span> {
-    let span = diagnostic.span().filter(|span| span.start < span.end)?;
-    let mut path = Vec::new();
-    if !remove_entry(&mut draft.root, span, &mut path) {
-        return None;
-    }
-    let (name, parent) =
-        path.split_last().map(|(name, parent)| (name.clone(), parent.join("."))).unwrap_or_default();
-    let comment = draft.comments.entry(parent).or_default();
-    if !comment.is_empty() {
-        comment.push('\n');
-    }
-    // Writing to a String cannot fail.
-    let _ = write!(comment, "left out `{name}`: {}", diagnostic.title);
-    Some(span)
-}
-
-/// Removes the entry at `span` and appends its keys to `path`. Returns whether it was found.
-fn remove_entry(table: &mut RawTable, span: Span, path: &mut Vec<String>) -> bool {
-    let within =
+/// Removes the entries that were copied from `span`.
+fn remove_entries(table: &mut RawTable, span: Span) {
+    let contains =
         |outer: Span| outer.source == span.source && outer.start <= span.start && span.end <= outer.end;
-    let direct = table.entries.iter().find(|(_, entry)| {
-        entry.key_span == span
-            || (!matches!(entry.value.value, RawValue::Table(_))
-                && within(entry.value.span)
-                && entry.value.span.start < entry.value.span.end)
-    });
-    if let Some(key) = direct.map(|(key, _)| key.clone()) {
-        table.entries.remove(&key);
-        path.push(key);
-        return true;
-    }
-    for (key, entry) in &mut table.entries {
+    table.entries.retain(|_, entry| !contains(entry.key_span) && !contains(entry.value.span));
+    for entry in table.entries.values_mut() {
         if let RawValue::Table(inner) = &mut entry.value.value {
-            path.push(key.clone());
-            if remove_entry(inner, span, path) {
-                return true;
-            }
-            path.pop();
+            remove_entries(inner, span);
         }
     }
-    false
 }
