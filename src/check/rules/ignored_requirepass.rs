@@ -8,7 +8,7 @@ use crate::model::{Deployment, Model, Node, Origin, Setting};
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in &model.deployments {
         diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
     }
 }
@@ -33,7 +33,7 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
                 .owned_by(name),
         );
     }
-    let user = default_user(deployment)?;
+    let user = default_user(deployment).filter(|_| !has_invalid_auth_settings(deployment))?;
     // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
     // password, so that password does take effect.
     let inherits_password = user.derived_from.is_some()

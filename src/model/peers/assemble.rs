@@ -38,11 +38,11 @@ impl Peers {
     /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
     /// name their primary by an outside address, there are probably more of them on other hosts.
     fn is_complete(&self, set: &ReplicaSet, members: &[usize], may_belong: impl Fn(&Peer) -> bool) -> bool {
-        let Some(primary) = set.primary.map(|index| &self.all[index]) else { return false };
+        let primary = set.primary.map(|index| &self.all[index]);
         let count: usize = members.iter().map(|index| self.all[*index].copies).sum();
         let is_private = |peer: &Peer| {
             let mut upstreams = peer.replicaof().into_iter().chain(peer.monitored.values().cloned());
-            upstreams.all(|address| primary.addresses.contains(&address.host))
+            upstreams.all(|address| primary.is_some_and(|primary| primary.addresses.contains(&address.host)))
         };
         let minimum = if members.iter().all(|index| is_private(&self.all[*index])) { 2 } else { 3 };
         let mut others = self.all.iter().enumerate().filter(|(index, _)| !members.contains(index));
@@ -61,7 +61,8 @@ struct Assembler<'p> {
 impl Assembler<'_> {
     fn deployment(&mut self, set: &ReplicaSet) -> Option<Deployment> {
         let (peers, members) = (self.peers, set.servers().collect::<Vec<_>>());
-        let first = &peers.all[set.primary?];
+        // Sentinels can be counted even if their primary is not among the inputs.
+        let first = &peers.all[set.primary.or_else(|| Some(set.sentinels.first()?.0))?];
         let may_be_replica = |peer: &Peer| {
             peer.sentinel.is_none()
                 && (peer.is_unknown("replicaof")
@@ -73,7 +74,9 @@ impl Assembler<'_> {
             name: first.name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(&members),
-            all_nodes_resolved: members.len() > 1 && peers.is_complete(set, &members, may_be_replica),
+            all_nodes_resolved: set.primary.is_some()
+                && members.len() > 1
+                && peers.is_complete(set, &members, may_be_replica),
             invalid_settings: self.invalid_settings(&members),
             ..first.deployment.clone()
         };

@@ -17,7 +17,7 @@ use release::{Certainty, ReleaseChoice};
 use server::{ServerCheck, ServerResult};
 
 use super::Compiled;
-use crate::diagnostic::{Sources, Spanned};
+use crate::diagnostic::{Diagnostic, Sources, Spanned};
 use crate::import::{ConfigKind, ExistingServer, Stack, Unknown};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -54,13 +54,14 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         diagnostics: stack.diagnostics.clone(),
         ..Compiled::default()
     };
+    let of_server = |index| move |diagnostic| Diagnostic { server: Some(index), ..diagnostic };
     for Copies { indexes, result } in &checked {
-        all.diagnostics.extend(result.diagnostics.iter().cloned());
+        all.diagnostics.extend(result.diagnostics.iter().cloned().map(of_server(indexes[0])));
         all.password_spans.extend(&result.password_spans);
     }
     peers::check_together(stack, &checked, today, &mut all.diagnostics);
     for (index, row) in rows(stack, &checked) {
-        all.diagnostics.extend(partial::diagnostic(&row));
+        all.diagnostics.extend(partial::diagnostic(&row).map(of_server(index)));
         all.servers.push(row);
     }
     super::locate::move_to_real_files(&mut all, stack);

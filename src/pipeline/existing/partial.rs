@@ -10,8 +10,10 @@ use crate::diagnostic::{Diagnostic, Help, Provenance, Span, builtin};
 use crate::import::{ConfigKind, Unknown, UnknownScope};
 use crate::model::{Model, Settings, Topology};
 use crate::servers::catalog::{self, Target, memcached, sentinel};
-use crate::servers::text::conf::ConfDoc;
+use crate::servers::text::conf::{ConfDirective, ConfDoc};
 
+/// In `invalid_settings`, the name of the whole table.
+const ALL_SETTINGS: &str = "config";
 /// More reasons than this make a finding hard to read.
 const MAX_REASONS: usize = 5;
 
@@ -90,7 +92,7 @@ impl ServerCheck<'_> {
 
     fn setting_at(&self, span: Span) -> String {
         let doc = ConfDoc::parse(self.sources.line(span));
-        doc.directive(0).map(|line| line.setting_name()).unwrap_or_default()
+        doc.directive(0).map(ConfDirective::setting_name).unwrap_or_default()
     }
 
     /// Treats unknown settings like invalid ones, which rules already skip.
@@ -148,6 +150,3 @@ impl ServerCheck<'_> {
         names.into_iter().map(|name| canonical(name).unwrap_or(name).to_owned()).collect()
     }
 }
-
-/// In `invalid_settings`, the name of the whole table.
-const ALL_SETTINGS: &str = "config";

@@ -1,7 +1,9 @@
 //! Chooses the release that a server is checked against.
 
+use std::collections::BTreeSet;
+
 use super::server::{ServerCheck, ServerResult};
-use crate::diagnostic::{Diagnostic, Level, Location, builtin};
+use crate::diagnostic::{Diagnostic, Level, builtin};
 use crate::import::{ConfigKind, ExistingServer, Unknown, UnknownScope};
 use crate::servers::catalog::{Engine, MinorVersion, Release, VersionRange, supported_minors};
 
@@ -72,8 +74,7 @@ pub(super) fn unsupported_error(release: Release, server: &ExistingServer) -> Op
     let known: Vec<String> =
         supported_minors(release.engine).iter().map(|minor| minor.range.to_string()).collect();
     let title = format!("{release} is not supported");
-    let diagnostic =
-        Diagnostic::at(builtin::UNSUPPORTED_VERSION, Location::Span(server.declaration.span), title);
+    let diagnostic = Diagnostic::new(builtin::UNSUPPORTED_VERSION, server.declaration.span, title);
     Some(diagnostic.help(format!("the supported versions are {}", known.join(", "))))
 }
 
@@ -156,8 +157,7 @@ impl ServerCheck<'_> {
             release.engine, release.versions
         );
         let old_errors = old.diagnostics.iter().filter(|diagnostic| diagnostic.level == Level::Error);
-        let old_lines: std::collections::BTreeSet<_> =
-            old_errors.filter_map(|error| self.line_of(error)).collect();
+        let old_lines: BTreeSet<_> = old_errors.filter_map(|error| self.line_of(error)).collect();
         result.diagnostics.retain_mut(|diagnostic| {
             if !diagnostic.rule.is_lint()
                 && self.line_of(diagnostic).is_some_and(|line| !old_lines.contains(&line))

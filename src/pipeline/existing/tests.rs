@@ -77,3 +77,19 @@ fn only_certain_errors_are_reported() {
         assert_eq!(findings(&[("a.conf", text)]), expected, "{text}");
     }
 }
+
+#[test]
+fn an_image_is_only_judged_by_what_is_known() {
+    for (image, command, expected) in [
+        ("redis:7.2", "--maxmemory ${LIMIT:?}", "partly-checked compose.yaml:4"),
+        ("redis:7.2", "--requirepass ${WORD:?} --replica-announce-ip ${IP:?}", ""),
+        ("redis:7.2", "--replicaof localhost 6380", "wrong-primary compose.yaml:4"),
+        ("redis:5", "--hz 10", "partly-checked compose.yaml:3"),
+        ("redis:99.0", "--new-setting 1", "partly-checked compose.yaml:4"),
+        ("redis:8.2", "--maxmemroy 1gb", "unknown-directive compose.yaml:4"),
+        ("memcached:1.6", "-m 256M", ""),
+    ] {
+        let text = format!("services:\n  kv:\n    image: {image}\n    command: {command}\n");
+        assert_eq!(findings(&[("compose.yaml", &text)]), expected, "{image} {command}");
+    }
+}
