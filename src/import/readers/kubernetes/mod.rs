@@ -20,10 +20,10 @@ use manifests::{Manifests, Resource};
 
 use super::helm;
 use crate::diagnostic::{Diagnostic, MappedText, Syntax, builtin};
+use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
 use crate::import::process::{FileEntry, Process};
 use crate::import::{ConfigKind, ExistingServer, Loader};
-use crate::servers::catalog::Engine;
 
 /// Reads the manifests of one directory.
 pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
@@ -59,7 +59,7 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
 fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     let server = |(key, entry): (&String, &FileEntry)| {
         let FileEntry::File(text) = entry else { return None };
-        let is_named = mentions_engine(key) || key.contains("sentinel") || mentions_engine(&map.name);
+        let is_named = mentions_server(key) || key.contains("sentinel") || mentions_server(map.name.as_str());
         let is_config = is_named && (key.ends_with("conf") || key.ends_with("config"));
         let kind = ConfigKind::detect(Path::new(key), text).filter(|_| is_config)?;
         let name = MappedText::derived(format!("{}/{key}", map.name.as_str()), map.name.span());
@@ -70,8 +70,4 @@ fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>)
     };
     let servers = map.data.iter().filter(|_| !map.is_used.get()).filter_map(server);
     servers.take_while(|server| manifests.budget.add_server(server)).collect()
-}
-
-fn mentions_engine(name: &str) -> bool {
-    Engine::ALL.iter().any(|engine| name.contains(engine.name()))
 }

@@ -93,7 +93,10 @@ impl<'a> Pod<'a> {
         budget.add_bytes(expanded_size(self.spec));
         let (mut volumes, services) = (Volumes::new(self), self.services());
         for yaml in self.spec["initContainers"].items().iter().filter(|container| !is_sidecar(container)) {
-            if let Some(container) = self.container(yaml, &volumes) {
+            if let Some(mut container) = self.container(yaml, &volumes) {
+                if container.entrypoint.is_none() && container.command.is_none() {
+                    container.entrypoint = Some(vec![MappedText::unknown("ENTRYPOINT", yaml["image"].span)]);
+                }
                 volumes.run_init_container(yaml, &container, loader);
             }
         }

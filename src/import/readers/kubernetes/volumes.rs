@@ -50,7 +50,7 @@ impl<'a> Volumes<'a> {
                 FileEntry::Unknown(_) => sub_path.extension().is_some(),
                 _ => true,
             };
-            container.files.insert(&path, root, span);
+            container.files.mount(&path, root, span);
             let entries = volume.files.entries_below(&sub_path);
             for (name, entry) in entries.take_while(|_| self.pod.manifests.budget.add_items(1)) {
                 container.files.insert(&path.join(name), entry.value.clone(), span);
@@ -80,7 +80,7 @@ impl<'a> Volumes<'a> {
             for (name, entry) in end.files.entries_below(path) {
                 let file = path.join(name);
                 if file.ancestors().find(|dir| mounts.contains_key(*dir)) == Some(path) {
-                    volume.files.insert(&sub_path.join(name), entry.value.clone(), entry.span);
+                    volume.files.mount(&sub_path.join(name), entry.value.clone(), entry.span);
                 }
             }
         }
