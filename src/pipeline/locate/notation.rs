@@ -16,7 +16,7 @@ pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sour
     let flags =
         if server.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::ServerFlags };
     let elsewhere = |place| Notation { syntax: flags, layout: ArgLayout::Inline, place: Some(place) };
-    if let Some(variable) = server.runtime.as_ref().and_then(|_| None) {
+    if let Some(variable) = server.runtime.as_ref().and_then(|runtime| runtime.flags_variable) {
         return elsewhere(SettingsPlace::Variable(variable));
     }
     let written = docs().find_map(|id| Some((id, first_written(whole(id, sources), sources)?)));
