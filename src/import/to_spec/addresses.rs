@@ -36,6 +36,12 @@ pub(super) fn is_address(host: &str) -> bool {
 }
 
 impl ImportedInstance<'_> {
+    /// The addresses that it replicates from or monitors.
+    pub(super) fn primaries(&self) -> impl Iterator<Item = (String, u16)> {
+        let monitored = self.monitored.values().filter_map(|monitored| monitored.primary.clone());
+        monitored.map(|(host, port)| (host.value, port)).chain(self.replica_of.clone())
+    }
+
     /// How much of `host` identifies this server, if the address leads to it.
     fn match_length(&self, client: &ImportedInstance<'_>, host: &str, port: u16) -> Option<usize> {
         let listens = self.port == port || self.port_setting(&["tls-port"]) == Some(port);
@@ -95,9 +101,7 @@ impl ImportedInstance<'_> {
 pub(crate) fn assume_primary_addresses(instances: &mut [ImportedInstance<'_>]) -> Vec<usize> {
     let mut unmatched: BTreeMap<u16, BTreeSet<String>> = BTreeMap::new();
     for client in &*instances {
-        let monitored = client.monitored.values().filter_map(|monitored| monitored.primary.clone());
-        for (host, port) in monitored.map(|(host, port)| (host.value, port)).chain(client.replica_of.clone())
-        {
+        for (host, port) in client.primaries() {
             if !is_loopback(&host) && find_server(instances, client, &host, port).is_none() {
                 unmatched.entry(port).or_default().insert(host);
             }

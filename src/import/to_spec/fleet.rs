@@ -232,7 +232,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
         for (group, monitor) in monitored.iter().zip(&monitors) {
             let mut table = self.sentinel_table(name, group, monitor);
             table.entries.retain(|key, _| password.is_none() || !key.starts_with("auth-"));
-            self.set((self.target(group).engine.name(), &group.name), &["sentinel"], RawValue::Table(table));
+            let deployment = (self.target(group).engine.name(), group.name.as_str());
+            self.set(deployment, &["sentinel"], RawValue::Table(table));
+            // Servers without a file must require the password that their sentinels use.
+            if let Some(password) = shared_password(&[*monitor]).filter(|_| group.members.is_empty()) {
+                self.set(deployment, &["replication", "password"], password.clone());
+            }
         }
     }
 

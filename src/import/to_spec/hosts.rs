@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use super::SpecDraft;
-use super::addresses::is_address;
+use super::addresses::{is_address, is_loopback};
 use super::instance::ImportedInstance;
 use super::names::{deployment_name, unique_name};
 use super::tables::set_path;
@@ -83,7 +83,8 @@ impl<'i, 'f> Hosts<'i, 'f> {
         // Servers that use the same port must be on different hosts.
         let same_port =
             self.instances.iter().filter(|other| other.address.is_none() && other.port == server.port);
-        if same_port.count() == 1 {
+        let mut primaries = self.instances.iter().flat_map(ImportedInstance::primaries);
+        if same_port.count() == 1 && primaries.all(|(host, _)| is_loopback(&host)) {
             return self.add("127.0.0.1", "local");
         }
         let same_stem =
