@@ -85,10 +85,12 @@ impl Container {
 
     fn process(&self, image: &ContainerImage<'_>) -> Process {
         let image_dir = image.facts.and_then(|facts| facts.working_dir.clone()).unwrap_or_else(|| "/".into());
+        let mut files = self.files.clone();
+        files.is_stock_image = image.stock().is_some();
         Process {
             args: image.args(),
             env: self.env.clone(),
-            files: self.files.clone(),
+            files,
             working_dir: self.working_dir.clone().unwrap_or(image_dir),
             unknowns: self.unknowns.clone(),
         }
@@ -144,7 +146,9 @@ impl Container {
         server.has_modules =
             image.loads_modules() && server.kind == ConfigKind::Server && !startup.image_scripts.is_empty();
         let unread = server.load(&call.process, loader);
-        if let Some(facts) = image.stock().filter(|_| call.process.unknowns.is_empty()) {
+        if let Some(facts) =
+            image.stock().filter(|_| call.process.files.is_stock_image && call.process.unknowns.is_empty())
+        {
             loader.diagnostics.extend(unread.iter().find_map(|file| self.diagnose_missing(file, facts)));
         }
         image.complete(&mut server, loader);

@@ -11,7 +11,7 @@ use crate::import::{FileKind, Loader, ReadError, Unknown};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FileSystem {
     entries: BTreeMap<PathBuf, Spanned<FileEntry>>,
-    /// Whether the image is one that we know, so that it has no files outside the system's directories.
+    /// Whether we know the image, and no unknown program may have added files to it.
     pub is_stock_image: bool,
 }
 

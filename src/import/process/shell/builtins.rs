@@ -1,7 +1,7 @@
 //! Assignments, functions, and the commands that change the shell itself.
 
 use super::facts::FACTS;
-use super::state::{Binding, Interpreter, Jump, Status};
+use super::state::{Binding, Interpreter, Jump, STEP, Status};
 use super::syntax::Redirect;
 use super::text::{has_flag, is_placeholder, join_words, operands, strs};
 use super::word::{Part, Word};
@@ -124,6 +124,8 @@ impl Interpreter<'_, '_> {
 
     fn call(&mut self, args: &[MappedText]) -> Status {
         let Some((name, rest)) = args.split_first() else { return Some(true) };
+        // Finding a program takes many lookups.
+        self.spend(16 * STEP);
         if name.as_str() != "exit" {
             self.outlive_calls();
         }

@@ -43,7 +43,7 @@ impl Interpreter<'_, '_> {
 
     /// Each byte may become a text of its own.
     pub(super) fn spend_on_splitting(&mut self, length: usize) -> bool {
-        self.spend(length.saturating_mul(STEP))
+        self.spend(length.saturating_mul(2 * STEP))
     }
 
     fn fields(&mut self, word: &Word) -> Vec<MappedText> {
@@ -91,7 +91,7 @@ impl Interpreter<'_, '_> {
             Part::Output(block) => self.substitute(block, word.assigned_name()),
             Part::OutputFile(block) => {
                 let content = self.capture(|shell| shell.block(block));
-                self.temporary_file(content)
+                self.temporary_file(content.into())
             }
             Part::Arithmetic(expression) => {
                 let expression = self.expand_string(expression);
@@ -161,6 +161,10 @@ impl Interpreter<'_, '_> {
                     *value = self.transform(value, parameter).unwrap_or_else(|| self.any_value(name));
                 }
             }
+        }
+        if name.has(Provenance::Confidential) && values.iter().any(is_placeholder) {
+            // The name may be the part of a password that follows a `$`.
+            values = vec![self.any_value("variable")];
         }
         if selector != "@" {
             values = vec![if values.is_empty() { name.with_text("") } else { join_words(&values, " ") }];

@@ -153,9 +153,9 @@ impl Interpreter<'_, '_> {
         Some(path)
     }
 
-    pub(super) fn temporary_file(&mut self, content: Content) -> MappedText {
+    pub(super) fn temporary_file(&mut self, entry: FileEntry) -> MappedText {
         let name = format!("/tmp/tmp.{}", self.span.start);
-        self.store(Path::new(&name), content.into());
+        self.store(Path::new(&name), entry);
         self.text(name)
     }
 
@@ -362,7 +362,9 @@ impl Interpreter<'_, '_> {
                 self.edit(target, "this command");
                 continue;
             };
-            let to = if is_into {
+            // We cannot see the image's directories, but nobody renames `a.conf` to `/etc/redis`.
+            let drops_extension = from.extension().is_some() && to.extension().is_none();
+            let to = if is_into || drops_extension && self.test_file("-d", target).is_none() {
                 normalize(&to.join(base_name(source.trim_end_matches('/'))))
             } else {
                 to.clone()

@@ -142,13 +142,15 @@ impl Interpreter<'_, '_> {
         let (first_jump, mut rounds, mut endless) = (self.jumps.len(), 0, State::default());
         self.catch(Jump::Break, |shell| {
             while shell.state.is_reachable && shell.spend(STEP) {
-                let start = shell.fork();
+                let (start, widenings) = (shell.fork(), shell.notes.widenings);
                 shell.state.status = test(shell);
                 let finished = shell.assume(true);
                 shell.jumps.extend(finished.is_reachable.then_some((Jump::Break, finished)));
                 shell.catch(Jump::Continue, |shell| shell.block(body));
                 rounds += 1;
-                let is_exact = shell.jumps.len() == first_jump && rounds < MAX_UNROLLED;
+                let is_exact = shell.jumps.len() == first_jump
+                    && shell.notes.widenings == widenings
+                    && rounds < MAX_UNROLLED;
                 if shell.state.is_reachable && !is_exact {
                     let before = (shell.notes.widenings, start.calls.len(), start.unknowns.len());
                     let end = replace(&mut shell.state, start);

@@ -168,6 +168,7 @@ impl Interpreter<'_, '_> {
 
     fn join_files(&mut self, mut ours: FileSystem, theirs: &FileSystem) -> FileSystem {
         use FileEntry::{Directory, Edited, File, Repository};
+        ours.is_stock_image &= theirs.is_stock_image;
         let entries = ours.entries_below(Path::new("")).chain(theirs.entries_below(Path::new("")));
         let paths: BTreeSet<PathBuf> = entries.map(|(path, _)| path.to_owned()).collect();
         // Children first, because an entry for their directory changes what they are.
@@ -225,7 +226,8 @@ fn join_contents(a: Content, b: Content) -> Content {
 
 fn conditional(line: &MappedText) -> Unknown {
     let scope = scope_of(line);
-    let subject = if let UnknownScope::Setting(name) = &scope { &format!("`{name}`") } else { "this" };
+    let subject =
+        if let UnknownScope::Setting(name) = &scope { &format!("`{name}`") } else { "its configuration" };
     let reason = format!("{subject} depends on a condition that is only known at run time");
     Unknown::new(scope, line.span(), reason)
 }

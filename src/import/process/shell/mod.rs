@@ -68,24 +68,27 @@ pub(in crate::import) fn trace(
 }
 
 /// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a
-/// quote is not closed.
+/// quote is not closed. As in Compose, `$(…)` stays in one word, and `\n` and `\t` are control characters.
 pub(crate) fn split_words(line: &MappedText) -> Option<Vec<MappedText>> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<MappedText>, None);
-    let mut chars = line.char_indices();
-    while let Some((mut index, c)) = chars.next() {
+    let (mut chars, mut in_substitution) = (line.char_indices(), false);
+    while let Some((index, c)) = chars.next() {
+        if quote.is_none() {
+            in_substitution ^=
+                c == '`' || if in_substitution { c == ')' } else { line[index..].starts_with("$(") };
+        }
         match (c, quote) {
-            ('\'' | '"', None) => {
+            ('\'' | '"', None) if !in_substitution => {
                 quote = Some(c);
                 word.get_or_insert_with(|| line.slice(index..index + 2).with_text(""));
             }
             _ if quote == Some(c) => quote = None,
-            (' ' | '\t' | '\r' | '\n', None) => words.extend(word.take()),
-            _ => {
-                if c == '\\' && quote != Some('\'') {
-                    index = chars.next()?.0;
-                }
-                word.get_or_insert_default().push(&line.slice(index..index + 1));
-            }
+            (' ' | '\t' | '\r' | '\n', None) if !in_substitution => words.extend(word.take()),
+            ('\\', None | Some('"')) => word.get_or_insert_default().push(&match chars.next()? {
+                (_, 'n' | 't') => text::unescape(&line.slice(index..index + 2)),
+                (next, _) => line.slice(next..next + 1),
+            }),
+            _ => word.get_or_insert_default().push(&line.slice(index..index + 1)),
         }
     }
     words.extend(word);

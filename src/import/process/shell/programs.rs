@@ -13,11 +13,14 @@ use crate::import::{FileKind, Unknown, UnknownScope};
 
 const SHELLS: &[&str] = &["sh", "bash", "ash", "dash"];
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// A byte may be a whole word, with its source map.
+const PARSE_WORK_PER_BYTE: usize = 256;
 const MAX_CALLS: usize = 64;
 
 impl Interpreter<'_, '_> {
     pub(super) fn run(&mut self, args: &[MappedText]) -> Status {
         let Some((program, rest)) = args.split_first() else { return Some(true) };
+
         let (name, path) = (base_name(program), self.find_program(program));
         let wrapper = FACTS.wrappers.get(name);
         if SHELLS.contains(&name) {
@@ -131,7 +134,7 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn evaluate(&mut self, script: &MappedText) -> Status {
-        self.spend_on_splitting(script.len()).then_some(())?;
+        self.spend(script.len().saturating_mul(PARSE_WORK_PER_BYTE)).then_some(())?;
         // Git on Windows checks scripts out with CRLF.
         let lines: MappedText = script.split('\r').map(|line| script.slice_ref(line)).collect();
         let Some(block) = Lexer::new(&lines, 0).script() else {
@@ -189,34 +192,37 @@ impl Interpreter<'_, '_> {
     }
 
     fn start_target(&mut self, args: &[MappedText]) -> Status {
-        let mut args = args.to_vec();
-        if let Some(index) = args.iter().position(|arg| matches!(arg.as_str(), "-" | "/dev/stdin"))
-            && let Some(input) = self.stdin.clone()
-        {
-            args[index] = self.temporary_file(input);
-            if index > 1 && args[index - 1].as_str() != "--include" {
-                args.insert(index, self.text("--include"));
-            }
-        }
-        let program = args[0].clone();
         let is_restart = self
             .state
             .calls
             .iter()
-            .any(|call| call.span == self.span && strs(&call.process.args) == strs(&args));
+            .any(|call| call.span == self.span && strs(&call.process.args) == strs(args));
         if self.state.calls.len() == MAX_CALLS {
             self.notes.limit_reached = Some(self.span);
         } else if !is_restart && (self.depth == 0 || self.spend_on_process()) {
-            let process = Rc::new(self.process(args));
+            let mut process = self.process(args.to_vec());
+            if let Some(input) = self.stdin.clone() {
+                process.files.insert(Path::new("/dev/stdin"), input.into(), self.span);
+            }
+            if let [dir] = &*self.binding("PWD").values
+                && dir.known().is_none()
+            {
+                let reason = "its working directory is only known at run time";
+                process.unknowns.push(Unknown::new(
+                    UnknownScope::Setting("dir".to_owned()),
+                    dir.span(),
+                    reason,
+                ));
+            }
             self.state.calls.push(Call {
-                process,
+                process: Rc::new(process),
                 span: self.span,
                 is_last_command: true,
                 replaces_shell: false,
                 has_shell_parent: false,
             });
         }
-        self.unknown_output(&program)
+        self.unknown_output(&args[0])
     }
 
     /// Looks for commands that reconfigure a local server, in the arguments and the input of `redis-cli`.

@@ -16,7 +16,7 @@ use crate::import::{Loader, Unknown, UnknownScope};
 const MAX_WORK_PER_TRACE: usize = 48 << 20;
 const MAX_WORK_PER_STACK: usize = 384 << 20;
 /// The work for a command, a word, or an entry of a map.
-pub(super) const STEP: usize = 128;
+pub(super) const STEP: usize = 64;
 const MAX_DEPTH: usize = 100;
 
 /// Whether a command succeeds. `None` if that is only known at run time.

@@ -92,6 +92,13 @@ fn knows_whether_the_shell_stays() {
 }
 
 #[test]
+fn splits_words_like_compose() {
+    let line = MappedText::derived(r#"a "b\nc" '\n' d\ e "" # $(f g) `h i` j"#, Span::default());
+    let expected = ["a", "b\nc", r"\n", "d e", "", "#", "$(f g)", "`h i`", "j"];
+    assert_eq!(text::strs(&split_words(&line).unwrap()), expected);
+}
+
+#[test]
 fn hostile_scripts_reach_a_limit() {
     let nested = ["$(", "{ ", "\"${a:-", "a=(", "cat <<E\n$(", "eval ", "nohup ", "{1\u{10ffff} ("]
         .map(|text| text.repeat(5000));

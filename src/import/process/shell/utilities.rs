@@ -11,6 +11,17 @@ use crate::import::{Unknown, UnknownScope};
 
 pub(super) struct UnknownProgram;
 
+/// The uses of otherwise harmless programs that change files in ways that we do not follow.
+fn may_write(program: &str, args: &[MappedText]) -> bool {
+    args.iter().any(|arg| match (program, arg.as_str()) {
+        ("find", "sed" | "sh" | "bash" | "cp" | "mv") | ("openssl", "-out") | ("sort", "-o") => true,
+        ("awk", script) => ["inplace", "system(", ">\"", "> \""].iter().any(|text| script.contains(text)),
+        ("curl", _) => has_flag(std::slice::from_ref(arg), 'O'),
+        ("wget", url) => url.contains(".conf"),
+        _ => false,
+    })
+}
+
 impl Interpreter<'_, '_> {
     /// `command` includes the program.
     pub(super) fn utility(&mut self, name: &str, command: &[MappedText]) -> Result<Status, UnknownProgram> {
@@ -36,11 +47,8 @@ impl Interpreter<'_, '_> {
                 }
                 self.print(input);
             }
-            "find" | "awk"
-                if args.iter().any(|arg| matches!(arg.as_str(), "sed" | "sh" | "cp" | "inplace")) =>
-            {
-                return Err(UnknownProgram);
-            }
+            "xargs" if args.is_empty() => return Ok(self.unknown_output(&command[0])),
+            _ if may_write(name, args) => return Err(UnknownProgram),
             _ if FACTS.harmless.contains(name) => _ = self.unknown_output(&command[0]),
             _ if FACTS.editors.contains(name) => {
                 self.edit_named_files(command);
@@ -64,7 +72,8 @@ impl Interpreter<'_, '_> {
             ("hostname", []) => self.value("HOSTNAME"),
             ("pwd", []) => self.value("PWD"),
             ("printenv", [name]) if args[0].known().is_some() => self.values(name).pop()?,
-            ("mktemp", _) => self.temporary_file(self.text("").into()),
+            ("mktemp", _) if has_flag(args, 'd') => self.temporary_file(FileEntry::Directory),
+            ("mktemp", _) => self.temporary_file(FileEntry::File(self.text(""))),
             ("dirname", [_]) => args[0].slice(0..args[0].known()?.trim_end_matches('/').rfind('/')?.max(1)),
             ("seq", [first @ .., last]) if first.len() <= 1 => {
                 let (first, last): (u32, u32) =
