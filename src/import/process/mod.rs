@@ -46,6 +46,11 @@ pub(super) struct Variable {
 }
 
 impl Environment {
+    #[cfg(test)]
+    pub(super) fn values(&self) -> impl Iterator<Item = (&String, &MappedText)> {
+        self.variables.iter().map(|(name, variable)| (name, &variable.value))
+    }
+
     pub(super) fn set(&mut self, name: &str, value: MappedText, declared_at: Option<Span>) {
         self.variables.insert(name.to_owned(), Variable { value, declared_at, is_used: false });
     }

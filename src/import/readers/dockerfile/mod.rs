@@ -1,6 +1,7 @@
 //! Dockerfiles. Each stage becomes a container with the files, variables and command that its instructions leave.
 
 mod copy;
+mod heredoc;
 mod stage;
 
 use std::collections::BTreeMap;
@@ -54,7 +55,8 @@ impl Build {
         // The parser's offsets start after a byte order mark.
         let text = self.dockerfile.slice_ref(self.dockerfile.trim_start_matches('\u{feff}'));
         budget.spend(text.len(), self.name.span())?;
-        let parsed = match parse_dockerfile::parse(&text) {
+        let (masked, heredocs) = heredoc::extract(&text);
+        let parsed = match parse_dockerfile::parse(&masked) {
             Ok(parsed) => parsed,
             Err(error) => {
                 let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
@@ -64,7 +66,7 @@ impl Build {
         // Most Dockerfiles build applications, and following their `RUN` and `COPY` would take most of our time.
         let tracks_files =
             [&text, &self.name].into_iter().chain(self.args.values()).any(|text| mentions_engine(text));
-        Builder::new(self, &text, budget, tracks_files).run(&parsed, loader)
+        Builder::new(self, &text, heredocs, budget, tracks_files).run(&parsed, loader)
     }
 
     /// A template or newer syntax is not an error. Its base image still shows whether it is a server.

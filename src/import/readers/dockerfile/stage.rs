@@ -1,6 +1,7 @@
 //! Applies the instructions of a Dockerfile, one stage after the other.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use parse_dockerfile::{
@@ -9,6 +10,7 @@ use parse_dockerfile::{
 };
 
 use super::copy::Destination;
+use super::heredoc::Heredocs;
 use super::{Build, printable_user, shell_command};
 use crate::diagnostic::{MappedText, Span};
 use crate::import::loader::normalize;
@@ -34,6 +36,7 @@ struct Stage {
 pub(super) struct Builder<'a> {
     build: &'a Build,
     text: &'a MappedText,
+    heredocs: Heredocs,
     budget: &'a Budget,
     tracks_files: bool,
     global_args: Variables,
@@ -46,11 +49,12 @@ impl<'a> Builder<'a> {
     pub(super) fn new(
         build: &'a Build,
         text: &'a MappedText,
+        heredocs: Heredocs,
         budget: &'a Budget,
         tracks_files: bool,
     ) -> Self {
         let (global_args, finished, stage) = Default::default();
-        Builder { build, text, budget, tracks_files, global_args, finished, stage }
+        Builder { build, text, heredocs, budget, tracks_files, global_args, finished, stage }
     }
 
     /// The target stage, or else the last one.
@@ -201,18 +205,7 @@ impl<'a> Builder<'a> {
     ) -> Result<(), LimitExceeded> {
         let span = self.text.slice(run.run.span.clone()).span();
         self.spend_layer(span)?;
-        let args = match (&run.arguments, run.here_docs.last()) {
-            (Command::Shell(line), Some(script)) if line.value.trim().is_empty() => {
-                shell_command(&self.text.slice(script.span.clone()).align(&script.value))
-            }
-            (_, Some(last)) => {
-                let start = run.options.last().map_or(run.run.span.end, |flag| flag.span().end);
-                let delimiter =
-                    self.text.get(last.span.end..).and_then(|rest| rest.lines().next()).unwrap_or_default();
-                shell_command(&self.text.slice(start..last.span.end + delimiter.len() + 1))
-            }
-            (command, None) => self.arguments(command),
-        };
+        let args = self.arguments(&run.arguments);
         let mut step = Container { entrypoint: Some(args), command: None, ..self.stage.container.clone() };
         for name in &self.stage.variables.expected {
             step.env.set(name, self.stage.variables.get(name, span), None);
@@ -276,9 +269,24 @@ impl<'a> Builder<'a> {
     fn arguments(&self, command: &Command<'_>) -> Vec<MappedText> {
         match command {
             Command::Exec(args) => args.value.iter().map(|arg| self.mapped(arg)).collect(),
-            Command::Shell(line) => shell_command(&join_lines(&self.text.slice(line.span.clone()))),
+            Command::Shell(line) => shell_command(&self.script(line.span.clone())),
             _ => Vec::new(),
         }
+    }
+
+    /// A command in shell form, with its here-documents. One that stands alone is the script itself.
+    fn script(&self, line: Range<usize>) -> MappedText {
+        let mut script = join_lines(&self.text.slice(line.clone()));
+        for (_, lines) in self.heredocs.range(line) {
+            let lines = self.text.slice(lines.clone());
+            let lines = lines.slice_ref(lines.trim_end());
+            if script.starts_with("<<") && !script.contains('>') {
+                return lines.slice(0..lines.rfind('\n').unwrap_or_default());
+            }
+            script.push_str("\n");
+            script.push(&lines);
+        }
+        script
     }
 
     fn mapped(&self, string: &UnescapedString<'_>) -> MappedText {

@@ -1,0 +1,5 @@
+services:
+  included:
+    image: redis:$TAG-$VARIANT
+    profiles: [extra]
+    volumes: ["./conf.d:/conf.d"]
