@@ -10,6 +10,8 @@ use crate::diagnostic::{Diagnostic, Diagnostics, MappedText, Span, builtin};
 /// Limits a document with its aliases expanded, so that readers can walk it.
 const MAX_NODES: usize = 1_000_000;
 const MAX_DEPTH: usize = 100;
+/// Each one parses the file again.
+const MAX_REPAIRS: usize = 32;
 
 /// Cheap to clone. Indexing with a missing key gives null.
 #[derive(Debug, Clone, Default)]
@@ -44,18 +46,32 @@ pub(super) enum YamlError {
 impl Yaml {
     /// Parses every document of a stream.
     pub(super) fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
+        let (mut text, mut repairs) = (text.clone(), 0..MAX_REPAIRS);
+        loop {
+            match Self::parse_strictly(&text)? {
+                Ok(documents) => return Ok(documents),
+                Err(offset) => {
+                    let error = YamlError::Syntax(text.slice(offset..offset + 1).span());
+                    text = repairs.next().and_then(|_| repair(&text, offset)).ok_or(error)?;
+                }
+            }
+        }
+    }
+
+    /// The documents, or the offset of a syntax error.
+    fn parse_strictly(text: &MappedText) -> Result<Result<Vec<Yaml>, usize>, YamlError> {
         let mut options = Options::default();
         // As in the Go parser that Docker and Kubernetes use.
         options.block_scalar_eof_without_line_feed = true;
         let mut builder = TreeBuilder::default();
         for event in Parser::new_from_str_with_options(text, options) {
-            let (event, position) = event.map_err(|error| {
-                let offset = error.marker().byte_offset().unwrap_or_default();
-                YamlError::Syntax(text.slice(offset..offset + 1).span())
-            })?;
+            let (event, position) = match event {
+                Ok(event) => event,
+                Err(error) => return Ok(Err(error.marker().byte_offset().unwrap_or_default())),
+            };
             builder.handle(&event, &text.slice(position.byte_range().unwrap_or_default()))?;
         }
-        Ok(builder.documents)
+        Ok(Ok(builder.documents))
     }
 
     /// Like [`Self::parse`], but an error becomes a diagnostic.
@@ -145,6 +161,17 @@ impl std::ops::Index<&str> for Yaml {
         static NULL: LazyLock<Yaml> = LazyLock::new(Yaml::default);
         self.entries().iter().find(|(name, _)| name.as_str() == key).map_or(&NULL, |(_, value)| value)
     }
+}
+
+/// Rewrites what is not YAML but is accepted by the Go parser: a comment without a space before it, and `[a, -]`.
+fn repair(text: &MappedText, offset: usize) -> Option<MappedText> {
+    let replacement = match text.as_bytes().get(offset..)? {
+        [b'#', ..] => " #",
+        [b'-', b',' | b']', ..] => "'-'",
+        _ => return None,
+    };
+    let replacement = text.slice(offset..offset + 1).with_text(replacement);
+    Some([text.slice(0..offset), replacement, text.slice(offset + 1..text.len())].into_iter().collect())
 }
 
 /// A node with its size and depth once aliases are expanded.

@@ -57,7 +57,7 @@ impl Container {
     /// Empty for applications, sidecars and clients.
     pub(in crate::import) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let image = ContainerImage::new(&self);
-        if image.product.is_none() && !self.mentions_server() {
+        if image.product.is_none() && !self.is_built && !self.mentions_server() {
             return Vec::new();
         }
         let startup = self.start(&image, loader);

@@ -56,10 +56,7 @@ impl FileSystem {
 
     /// Like [`insert`](Self::insert), but hides what was below the path.
     pub(crate) fn mount(&mut self, path: &Path, entry: FileEntry, span: Span) {
-        let hidden: Vec<PathBuf> = self.entries_below(path).map(|(name, _)| path.join(name)).collect();
-        for path in hidden {
-            self.entries.remove(&path);
-        }
+        self.remove(path);
         self.insert(path, entry, span);
     }
 
@@ -72,7 +69,7 @@ impl FileSystem {
     }
 
     /// Roughly the bytes that `clone` allocates. File contents are shared.
-    pub(super) fn clone_size(&self) -> usize {
+    pub(crate) fn clone_size(&self) -> usize {
         const RECORD_BYTES: usize = 200;
         let edits = |entry: &FileEntry| if let FileEntry::Edited(_, edits) = entry { edits.len() } else { 0 };
         self.entries

@@ -2,13 +2,13 @@
 
 use super::compose;
 use super::dockerfile::shell_command;
-use super::variables::{Budget, LimitExceeded, VALUE_OVERHEAD_BYTES};
+use super::variables::{Budget, LimitExceeded, SERVER_BYTES, VALUE_OVERHEAD_BYTES};
 use crate::diagnostic::MappedText;
 use crate::import::loader::InputFile;
 use crate::import::process::{FileEntry, Process, shell};
+use crate::import::server::{exits_immediately, server_binary};
 use crate::import::yaml::{Yaml, YamlValue};
 use crate::import::{ExistingServer, Loader};
-use crate::servers::catalog::Engine;
 
 const TASK_LISTS: [&str; 7] = ["tasks", "pre_tasks", "post_tasks", "handlers", "block", "rescue", "always"];
 /// Parameters of the container modules that have another name in Compose.
@@ -29,7 +29,7 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
             budget.spend(tasks.node_count() * VALUE_OVERHEAD_BYTES, tasks.span)?;
             let tasks = tasks
                 .try_map_scalars(&|text| budget.spend(text.len(), text.span()).map(|()| mask_jinja(text)))?;
-            read_tasks(&tasks, file, loader).map(|found| servers.extend(found))
+            read_tasks(&tasks, file, &budget, loader).map(|found| servers.extend(found))
         });
         loader.diagnostics.extend(result.err().map(Into::into));
     }
@@ -39,16 +39,21 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
 fn read_tasks(
     tasks: &Yaml,
     file: &InputFile,
+    budget: &Budget,
     loader: &mut Loader<'_>,
 ) -> Result<Vec<ExistingServer>, LimitExceeded> {
     let mut servers = Vec::new();
     for task in tasks.items() {
         for (key, parameters) in task.entries() {
-            let name = parameters["name"].text().or(task["name"].text()).unwrap_or(key);
+            let name = parameters["name"]
+                .text()
+                .filter(|name| name.known().is_some())
+                .or(task["name"].text())
+                .unwrap_or(key);
             let line = parameters.shorthand_for("cmd").text();
             let is_stopped = matches!(parameters["state"].as_str(), Some("absent" | "stopped"));
-            servers.extend(match key.rsplit('.').next().unwrap_or_default() {
-                list if TASK_LISTS.contains(&list) => read_tasks(parameters, file, loader)?,
+            let found = match key.rsplit('.').next().unwrap_or_default() {
+                list if TASK_LISTS.contains(&list) => read_tasks(parameters, file, budget, loader)?,
                 "docker" | "docker_container" | "docker_swarm_service" | "podman_container"
                     if !is_stopped && !parameters["image"].is_null() =>
                 {
@@ -64,7 +69,9 @@ fn read_tasks(
                     )
                 }
                 _ => continue,
-            });
+            };
+            budget.spend(found.len() * SERVER_BYTES, key.span())?;
+            servers.extend(found);
         }
     }
     Ok(servers)
@@ -88,9 +95,10 @@ fn to_service(parameters: &Yaml) -> Yaml {
 fn read_command(name: &MappedText, args: Vec<MappedText>, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     let mut process = Process { args, working_dir: "/".into(), ..Process::default() };
     process.env.unread_source = Some(name.span());
-    let calls =
-        shell::trace(process, &is_server_binary, loader).invocations.into_iter().map(|call| call.process);
-    let only_prints = |process: &Process| matches!(&process.args[..], [_, flag] if ["--version", "-v", "-V", "--help", "-h"].contains(&flag.as_str()));
+    let calls = shell::trace(process, &|path| server_binary(path).is_some(), loader)
+        .invocations
+        .into_iter()
+        .map(|call| call.process);
     let start = |mut process: Process| {
         process.files.insert(
             "/".as_ref(),
@@ -99,13 +107,7 @@ fn read_command(name: &MappedText, args: Vec<MappedText>, loader: &mut Loader<'_
         );
         ExistingServer::from_process(name, &process, loader)
     };
-    calls.filter(|process| !only_prints(process)).map(start).collect()
-}
-
-fn is_server_binary(path: &str) -> bool {
-    let binary = path.rsplit('/').next().unwrap_or_default();
-    let is_server = ["-server", "-sentinel", "memcached"].iter().any(|suffix| binary.ends_with(suffix));
-    is_server && Engine::ALL.iter().any(|engine| binary.starts_with(engine.name()))
+    calls.filter(|process| !exits_immediately(&process.args)).map(start).collect()
 }
 
 /// Replaces each `{{ … }}`, and everything from the first statement to the last, with a placeholder.

@@ -12,6 +12,8 @@ const MAX_TOTAL_MIB: usize = 32;
 const MAX_VALUE_KIB: usize = 256;
 /// About the memory that a value needs besides its text.
 pub(super) const VALUE_OVERHEAD_BYTES: usize = 128;
+/// About the memory that checking a server needs.
+pub(super) const SERVER_BYTES: usize = 32 << 10;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LimitExceeded(pub Span);
@@ -137,17 +139,4 @@ fn reference_length(text: &str) -> Option<usize> {
         open_braces == 0
     });
     Some(end.map_or(text.len(), |end| end + 2))
-}
-
-/// Each character with its index, and the quote or backslash that protects it by the rules of a shell.
-pub(super) fn chars_with_quoting(text: &str) -> impl Iterator<Item = (usize, char, Option<char>)> {
-    let (mut quote, mut is_escaped) = (None, false);
-    text.char_indices().map(move |(index, c)| {
-        let quoting = if is_escaped { Some('\\') } else { quote };
-        is_escaped = c == '\\' && matches!(quoting, None | Some('"'));
-        if matches!(c, '"' | '\'') && quoting.is_none_or(|open| open == c) {
-            quote = quote.xor(Some(c));
-        }
-        (index, c, quoting)
-    })
 }

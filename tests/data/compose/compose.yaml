@@ -5,9 +5,10 @@ x-limits: &limits
 services:
   variables:
     <<: *limits
+    healthcheck: { test: [CMD, wget, -O, -, localhost] }# Two things that only Go accepts.
     image: redis:${UNSET:-${TAG:?required}}
     command: >
-      redis-server $FLAGS --save "" --logfile 'a b' "c\"d" e\ f
+      redis-server $FLAGS --save "" --logfile 'a b' "c\"d" e\ f "g\nh" $$(i j)
       --user app on >dropped
     environment:
       - DEFAULTS=${EMPTY:-a}|${EMPTY-b}|${UNSET-c}

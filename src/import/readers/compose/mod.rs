@@ -1,6 +1,7 @@
 //! Compose projects. `project` merges the files into one definition per service, and `service` turns that into a
 //! container. Services of all profiles are read.
 
+mod command;
 mod dotenv;
 mod grouping;
 mod merge;
@@ -15,7 +16,7 @@ mod unset_variable;
 pub(crate) use grouping::compose_projects;
 use project::{Project, Service};
 
-use super::variables::LimitExceeded;
+use super::variables::{LimitExceeded, SERVER_BYTES};
 use crate::diagnostic::{Diagnostic, MappedText, builtin};
 use crate::import::loader::InputFile;
 use crate::import::yaml::Yaml;
@@ -63,13 +64,15 @@ fn load_override_file(file: &InputFile, loader: &mut Loader<'_>) -> Option<Input
 }
 
 fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingServer>, LimitExceeded> {
-    let mut services: Vec<&Service> = project.services.values().collect();
+    let mut services: Vec<&Service> =
+        project.services.values().filter(|service| service.can_affect_server()).collect();
     services.sort_by_key(|service| service.name.span());
     let (mounts, links) = (mounts::Mounts::new(project)?, network::Links::new(project));
     let mut servers = Vec::new();
     for service in services {
         let found = service.to_container(project, &mounts, &links, loader)?.servers(loader);
         if !found.is_empty() {
+            project.budget.spend(found.len() * SERVER_BYTES, service.name.span())?;
             unset_variable::check(service, project, loader)?;
         }
         servers.extend(found.into_iter().map(|server| (service, server)));

@@ -6,14 +6,32 @@ use super::mounts::Mounts;
 use super::network::{self, Links};
 use super::project::{Project, Service};
 use crate::diagnostic::{MappedText, Provenance, Spanned};
-use crate::import::process::{Container, Environment, ExecProbe, shell};
+use crate::import::process::{Container, Environment, ExecProbe};
 use crate::import::readers::dockerfile::{self, Build};
-use crate::import::readers::variables::{LimitExceeded, chars_with_quoting};
+use crate::import::readers::variables::{LimitExceeded, VALUE_OVERHEAD_BYTES};
 use crate::import::yaml::Yaml;
 use crate::import::{FileKind, Loader, ReadError, Unknown, UnknownScope};
 use crate::model::runtime::ProbeKind;
 
 impl Service {
+    /// False for a fragment that only adds networks, labels or the like to a service in another file.
+    pub(super) fn can_affect_server(&self) -> bool {
+        let keys = [
+            "image",
+            "build",
+            "extends",
+            "entrypoint",
+            "command",
+            "environment",
+            "env_file",
+            "volumes",
+            "configs",
+            "ports",
+            "network_mode",
+        ];
+        keys.iter().any(|key| !self.definition[key].is_null())
+    }
+
     pub(super) fn to_container(
         &self,
         project: &Project,
@@ -24,6 +42,9 @@ impl Service {
         let mut container = Container { name: self.name.clone(), ..self.image(project, loader)? };
         container.unknowns.extend_from_slice(&self.unknowns);
         self.add_environment(&mut container.env, project, loader)?;
+        for line in ["entrypoint", "command"].iter().filter_map(|key| self.definition[key].text()) {
+            project.budget.spend(line.split_whitespace().count() * VALUE_OVERHEAD_BYTES, line.span())?;
+        }
         set_command(&self.definition, &mut container);
         set_health_check(&self.definition["healthcheck"], &mut container);
         set_limits(&self.definition, &mut container);
@@ -147,16 +168,12 @@ fn set_command(service: &Yaml, container: &mut Container) {
     }
 }
 
-/// Compose splits a string into words without a shell, and drops everything from the first shell operator on.
 fn arguments(command: &Yaml, unknowns: &mut Vec<Unknown>) -> Option<Vec<MappedText>> {
     let Some(line) = command.text() else {
         return (!command.is_null())
             .then(|| command.items().iter().filter_map(Yaml::text).cloned().collect());
     };
-    let operator = chars_with_quoting(line).find(|(_, c, quoting)| quoting.is_none() && ";&|<>".contains(*c));
-    let end = operator.map_or(line.len(), |(index, ..)| index);
-    let is_stderr_redirect = line[..end].ends_with(" 2") && line[end..].starts_with('>');
-    let words = shell::split_words(&line.slice(0..end - usize::from(is_stderr_redirect)));
+    let words = super::command::split(line);
     if words.is_none() {
         let span = command.span.shrink_to_start();
         unknowns.push(Unknown::new(UnknownScope::AnySetting, span, "its command has an unclosed quote"));

@@ -11,11 +11,11 @@ use stage::Builder;
 
 use super::variables::{Budget, LimitExceeded};
 use crate::diagnostic::{MappedText, Provenance, Span, Spanned};
+use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
 use crate::import::process::Container;
 use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
 use crate::model::runtime::Platform;
-use crate::servers::catalog::Engine;
 
 pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     let mut servers = Vec::new();
@@ -64,8 +64,10 @@ impl Build {
             }
         };
         // Most Dockerfiles build applications, and following their `RUN` and `COPY` would take most of our time.
-        let tracks_files =
-            [&text, &self.name].into_iter().chain(self.args.values()).any(|text| mentions_engine(text));
+        let tracks_files = [&text, &self.name]
+            .into_iter()
+            .chain(self.args.values())
+            .any(|text| mentions_server(text.as_str()));
         Builder::new(self, &text, heredocs, budget, tracks_files).run(&parsed, loader)
     }
 
@@ -81,15 +83,11 @@ impl Build {
                 || MappedText::unknown(&self.name, span),
                 |base| self.dockerfile.slice_ref(base),
             ),
+            is_built: true,
             unknowns: vec![Unknown::new(UnknownScope::AnyLine, span, "cannot parse its Dockerfile")],
             ..Container::default()
         }
     }
-}
-
-fn mentions_engine(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    Engine::ALL.iter().any(|engine| text.contains(engine.name()))
 }
 
 /// The arguments with which Docker runs a command in shell form.

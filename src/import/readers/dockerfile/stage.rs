@@ -15,7 +15,7 @@ use super::{Build, printable_user, shell_command};
 use crate::diagnostic::{MappedText, Span};
 use crate::import::loader::normalize;
 use crate::import::process::{Container, ExecProbe, FileEntry, shell};
-use crate::import::readers::variables::{Budget, LimitExceeded, Variables, chars_with_quoting};
+use crate::import::readers::variables::{Budget, LimitExceeded, Variables};
 use crate::import::{Loader, Unknown, UnknownScope};
 use crate::model::runtime::{Mount, ProbeKind, Storage};
 
@@ -102,9 +102,7 @@ impl<'a> Builder<'a> {
 
     /// Accounts for a copy of the stage.
     fn spend_layer(&self, span: Span) -> Result<(), LimitExceeded> {
-        let paths =
-            self.stage.container.files.entries_below(Path::new("/")).map(|(path, _)| path.as_os_str().len());
-        self.budget.spend(LAYER_COST_BYTES + self.text.len() + paths.sum::<usize>(), span)
+        self.budget.spend(LAYER_COST_BYTES + self.text.len() + self.stage.container.files.clone_size(), span)
     }
 
     fn apply(&mut self, instruction: &Instruction<'_>, loader: &mut Loader<'_>) -> Result<(), LimitExceeded> {
@@ -327,4 +325,17 @@ fn join_lines(text: &MappedText) -> MappedText {
     }
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     lines.map(|line| text.slice_ref(line.trim_end().strip_suffix('\\').unwrap_or(line))).collect()
+}
+
+/// Each character with its index, and the quote or backslash that protects it by the rules of a shell.
+fn chars_with_quoting(text: &str) -> impl Iterator<Item = (usize, char, Option<char>)> {
+    let (mut quote, mut is_escaped) = (None, false);
+    text.char_indices().map(move |(index, c)| {
+        let quoting = if is_escaped { Some('\\') } else { quote };
+        is_escaped = c == '\\' && matches!(quoting, None | Some('"'));
+        if matches!(c, '"' | '\'') && quoting.is_none_or(|open| open == c) {
+            quote = quote.xor(Some(c));
+        }
+        (index, c, quoting)
+    })
 }
