@@ -22,11 +22,11 @@ const SENTINEL_BYTES: u64 = 14 << 20;
 
 /// Resident memory of an empty memcached, including its first hash table: 5 to 6.2 MB, measured on 1.6.18, 1.6.38 and
 /// 1.6.45. 500 connections add 0.4 MB.
-const MEMCACHED_BYTES: u64 = 6 << 20;
+pub(super) const MEMCACHED_BYTES: u64 = 6 << 20;
 
 /// The overhead of the allocator, one twentieth of the allocated bytes. Resident memory is 1.02 to 1.15 times as
 /// large on a server that was just filled, and more later.
-const ALLOCATOR_OVERHEAD_DIVISOR: u64 = 20;
+pub(super) const ALLOCATOR_OVERHEAD_DIVISOR: u64 = 20;
 
 /// A quarter of the data set is assumed to be copied while a child saves it, if the write rate is unknown.
 const COPY_ON_WRITE_DIVISOR: u64 = 4;

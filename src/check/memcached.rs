@@ -87,6 +87,13 @@ impl<'m> MemcachedServer<'m> {
         (self.option("unix-socket").is_none() && self.addresses().any(is_wildcard)).then_some(listen)
     }
 
+    /// `None` if it listens on a Unix socket, or if its addresses have their own ports.
+    pub(super) fn only_tcp_port(&self) -> Option<u16> {
+        let has_one = self.option("unix-socket").is_none()
+            && self.listen_entries().all(|entry| strip_port(entry) == entry);
+        has_one.then_some(self.node.port)
+    }
+
     /// Whether clients need a login or a certificate.
     pub(super) fn requires_authentication(&self) -> bool {
         let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());

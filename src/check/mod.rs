@@ -10,6 +10,7 @@ mod lints;
 mod memcached;
 mod nodes;
 pub(crate) mod rules;
+mod runtime;
 mod threshold;
 
 pub(crate) use example::Example;

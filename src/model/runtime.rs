@@ -59,9 +59,34 @@ pub struct Runtime {
     pub unused_variables: Vec<Spanned<String>>,
     /// Mounted or copied server configuration that the server never reads. Empty if any step of the start is unknown.
     pub unused_config_files: Vec<Spanned<PathBuf>>,
+    /// The names of the directives that the image sets.
+    pub image_directives: Vec<Span>,
+    /// Passwords that reach the server as the text `$NAME`.
+    pub unexpanded_passwords: Vec<Span>,
+    /// Directives that need a directory which certainly does not exist.
+    pub missing_dirs: Vec<(&'static str, PathBuf)>,
+    /// Whether it has `user` lines or an ACL file. The model of a sentinel does not show them.
+    pub declares_users: bool,
 }
 
 impl Runtime {
+    pub(crate) fn is_container(&self) -> bool {
+        self.platform != Platform::Systemd
+    }
+
+    pub(crate) fn has_known_mounts(&self) -> bool {
+        self.platform != Platform::Image && !self.is_managed
+    }
+
+    /// Whether no other program shares its ports and its loopback interface.
+    pub(crate) fn is_alone_on_network(&self) -> bool {
+        self.is_container()
+            && self.has_known_mounts()
+            && self.network.is_none()
+            && self.is_last_command
+            && self.image.is_some()
+    }
+
     /// The innermost mount that contains an absolute path.
     pub(crate) fn mount_containing(&self, path: &Path) -> Option<&Mount> {
         self.mounts.iter().filter(|mount| path.starts_with(&mount.path)).max_by_key(|mount| &mount.path)
@@ -153,19 +178,46 @@ pub struct Probe {
     pub span: Span,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum ProbeKind {
     /// Docker's `healthcheck`.
+    #[strum(to_string = "health check")]
     Health,
+    #[strum(to_string = "liveness probe")]
     Liveness,
+    #[strum(to_string = "readiness probe")]
     Readiness,
+    #[strum(to_string = "startup probe")]
     Startup,
+}
+
+impl ProbeKind {
+    pub(crate) fn effect_of_failure(self) -> &'static str {
+        match self {
+            ProbeKind::Health => "the container is never healthy, so services that wait for it do not start",
+            ProbeKind::Readiness => "the pod is never ready, so its Services send it no clients",
+            ProbeKind::Liveness | ProbeKind::Startup => "Kubernetes keeps restarting the container",
+        }
+    }
 }
 
 #[derive(Debug, Clone)]
 pub enum ProbeAction {
-    Tcp { port: u16 },
-    Http { port: u16 },
+    Tcp {
+        port: u16,
+    },
+    Http {
+        port: u16,
+    },
+    /// A call of `redis-cli` or `valkey-cli`.
+    Cli {
+        port: u16,
+        uses_tls: bool,
+        /// False only if it certainly sends no password.
+        logs_in: bool,
+        /// Whether an error reply fails the probe; `None` if that is unknown.
+        checks_reply: Option<bool>,
+    },
 }
 
 /// `Type=` of a systemd service.

@@ -2,14 +2,20 @@
 
 use crate::check::access::{Reachability, has_invalid_auth_settings, node_reachability, refuses_other_hosts};
 use crate::check::rule;
+use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::model::runtime::Runtime;
 use crate::model::{Deployment, Model, Node, Origin, Topology};
 
+use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out;
 
 rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+    }
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // If peers are refused too, `peers-locked-out` reports the same cause.
         if peers_locked_out::first_protected_node(model, deployment).is_none() {
@@ -60,6 +66,24 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
             .note("official container images have protected mode off and let everyone in")
             .owned_by(name),
     )
+}
+
+fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (config, port) = (server.redis()?, server.published_port());
+    let has_remote_clients =
+        port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset("unixsocket"));
+    let refuses = !server.requires_login()? && refuses_other_hosts(config.group.deployment?, config.node);
+    let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, "requirepass");
+    // Other images may be built with another default.
+    let span = server.written_at("protected-mode").or(server.runtime.image.map(|image| image.span))?;
+    let title = format!(
+        "{server} refuses clients outside its container: protected mode is on, and it has no password"
+    );
+    (has_remote_clients && refuses && !has_other_finding).then(|| {
+        Diagnostic::new(RULE, span, title)
+            .help(password_help(server))
+            .note("clients get \"DENIED …\", while a health check inside the container passes")
+    })
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, SettingValue};
 use crate::servers::value::Value;
 
-rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
+rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {

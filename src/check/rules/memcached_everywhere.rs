@@ -6,7 +6,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {

@@ -1,7 +1,8 @@
-//! Detects a machine whose servers' memory limits add up to more than its memory.
+//! Detects a machine or container whose servers' memory limits add up to more than its memory.
 
-use crate::check::footprint::{Footprint, MemoryUse, footprints};
+use crate::check::footprint::{Footprint, MemoryUse, PROCESS_BYTES, footprints};
 use crate::check::rule;
+use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
 use crate::model::Model;
 use crate::servers::value::format_size_rounded;
@@ -12,6 +13,7 @@ rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, n
 const MAX_RELATED_SPANS: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
     let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
     for (footprint, others) in group_identical_machines(exceeded) {
         let host = &model.host(footprint.host).name.value;
@@ -79,6 +81,40 @@ pub(super) fn machine_diagnostic(
     match footprint.only_owner() {
         Some(owner) => diagnostic.owned_by(owner),
         None => diagnostic,
+    }
+}
+
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (limit, max_memory) = (server.runtime.memory_limit?, server.max_memory()?);
+    limit_diagnostic(RULE, server, "but it is killed at").filter(|_| max_memory.value > limit.value)
+}
+
+/// Compares a server's own limit with that of its container or unit.
+pub(super) fn limit_diagnostic(
+    rule: &'static Rule,
+    server: &HostedServer<'_>,
+    relation: &str,
+) -> Option<Diagnostic> {
+    let (limit, max_memory) = (server.runtime.memory_limit?, server.max_memory()?);
+    let [allowed, data] = [limit.value, max_memory.value].map(format_size_rounded);
+    let diagnostic =
+        Diagnostic::new(rule, max_memory.span, format!("{server} may store {data}, {relation} {allowed}"))
+            .related(limit.span, "the limit for the whole process")
+            .help("raise the limit");
+    Some(suggest_max_memory(diagnostic, "or, if its data fits", server, limit.value))
+}
+
+/// Suggests three quarters of what the process leaves of a limit. The rest is for fragmentation, buffers and saves.
+pub(super) fn suggest_max_memory(
+    diagnostic: Diagnostic,
+    help: &str,
+    server: &HostedServer<'_>,
+    limit: u64,
+) -> Diagnostic {
+    let megabytes = ((limit.saturating_sub(PROCESS_BYTES) >> 20) * 3 / 4).max(2);
+    match server.config() {
+        Some(_) => diagnostic.suggest(help, "maxmemory", format!("{megabytes}mb")),
+        None => diagnostic.suggest(help, "memory-limit", i128::from(megabytes)),
     }
 }
 

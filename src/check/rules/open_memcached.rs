@@ -6,7 +6,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Origin};
 
-rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
+rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();

@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Owner};
 use crate::model::{Model, Origin};
 
-rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
+rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];

@@ -1,16 +1,22 @@
-//! Detects a Redis or Valkey server that other hosts can use without a password or client certificate.
+//! Detects a server that other hosts can use without a password or client certificate.
 
+use super::ignored_variable::{ignored_password, password_help};
 use crate::check::access::{
     Authentication, DEFAULT_USER, Reachability, authentication, default_user, has_invalid_auth_settings,
     is_harmless, node_reachability, protected_mode_applies, requires_client_certificate,
 };
 use crate::check::rule;
+use crate::check::runtime::{HostedServer, Program};
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use crate::model::runtime::{NetworkMode, Platform, PortScope, Runtime};
 use crate::model::{Deployment, Model, Node};
 
 rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+    }
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         diagnostics.extend(check_deployment(model, deployment));
     }
@@ -99,6 +105,60 @@ fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
 
     let value = deployment.setting(node, "protected-mode").map(|setting| &setting.value);
     value == Some(&SettingValue::Value(Value::Bool(false)))
+}
+
+/// What lets other hosts into a container that needs no login: a span, a label for it, and how to close it.
+pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static str, &'static str)> {
+    let admits_anyone = match server.program {
+        Program::Redis(config) => check_deployment(server.model, config.group.deployment?).is_some(),
+        Program::Sentinel(config) => {
+            server.listeners()?.plain.is_some()
+                && (server.is_unset("protected-mode") || config.bool_equals("protected-mode", false))
+        }
+        Program::Memcached(_) => true,
+    };
+    let listeners = server.listeners()?;
+    if !admits_anyone || server.requires_login()? || server.loopback_bind().is_some() {
+        return None;
+    }
+    if let Some(network) = server.runtime.network.filter(|network| network.value == NetworkMode::Host) {
+        let entry = (network.span, "it listens on the host's network", "listen on 127.0.0.1 only");
+        return listeners.plain.or(listeners.tls).and(Some(entry));
+    }
+    let needs_certificate = server.config().is_some_and(|config| config.has_flag("tls-auth-clients", "yes"));
+    let port =
+        server.public_port().filter(|port| !needs_certificate || listeners.tls != Some(port.target))?;
+    Some(match (port.scope, server.runtime.platform) {
+        (PortScope::LoadBalancer, _) => {
+            (port.span, "published by a load balancer", "use a `ClusterIP` Service")
+        }
+        (_, Platform::Kubernetes) => (port.span, "published on the nodes", "use a `ClusterIP` Service"),
+        _ => (
+            port.span,
+            "published on all addresses of the host",
+            "remove the port or publish it on 127.0.0.1 only",
+        ),
+    })
+}
+
+fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (entry, label, remedy) = public_entry(server)?;
+    let title = format!("anyone who can reach {server} can use it without a password");
+    let mut diagnostic = match ignored_password(server) {
+        Some(variable) => {
+            Diagnostic::new(RULE, variable.span, format!("{title}: it ignores `{}`", variable.value))
+                .related(entry, label)
+        }
+        None => Diagnostic::new(RULE, entry, title).label(label),
+    };
+    if server.runtime.platform == Platform::Docker && server.runtime.network.is_none() {
+        diagnostic = diagnostic.note("ports that Docker publishes bypass firewalls such as ufw");
+    }
+    Some(
+        diagnostic
+            .help(format!("if no client connects from outside, {remedy}"))
+            .help(format!("or {}", password_help(server))),
+    )
 }
 
 #[cfg(test)]

@@ -5,10 +5,19 @@ use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::Model;
+use crate::model::runtime::{NetworkMode, PortScope, Runtime};
 
 rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let is_private = |runtime: &Runtime| {
+        runtime.is_container()
+            && runtime.network.is_none_or(|network| network.value != NetworkMode::Host)
+            && !runtime.ports.iter().any(|port| port.is_udp && port.scope >= PortScope::Restricted)
+    };
+    if model.runtime.as_ref().is_some_and(is_private) {
+        return;
+    }
     for server in MemcachedServer::all(model) {
         let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;

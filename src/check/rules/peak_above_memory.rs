@@ -3,16 +3,22 @@
 
 use std::collections::BTreeSet;
 
-use super::memory_overcommitted::{group_identical_machines, is_overcommitted, machine_diagnostic};
-use crate::check::footprint::{Footprint, MemoryUse, footprints};
+use super::memory_overcommitted::{
+    group_identical_machines, is_overcommitted, limit_diagnostic, machine_diagnostic,
+};
+use crate::check::footprint::{
+    ALLOCATOR_OVERHEAD_DIVISOR, Footprint, MEMCACHED_BYTES, MemoryUse, PROCESS_BYTES, footprints,
+};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostics, quoted_list};
+use crate::check::runtime::HostedServer;
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use crate::model::Model;
 use crate::servers::value::format_size_rounded;
 
 rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
     let every_memory_use = |_: MemoryUse| true;
     let exceeded = footprints(model).into_iter().filter(|footprint| {
         let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.host_memory.value;
@@ -49,6 +55,19 @@ fn deployments_without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str>
     let guessed = footprint.items.iter().filter(|item| item.kind == MemoryUse::AssumedCopyOnWrite);
     let owners: BTreeSet<&str> = guessed.map(|item| item.owner).collect();
     owners.into_iter().collect()
+}
+
+/// Only counts what every full server needs, because the write rate is unknown.
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (limit, data) = (server.runtime.memory_limit?.value, server.max_memory()?.value);
+    let overhead = if server.config().is_some() {
+        PROCESS_BYTES + data / ALLOCATOR_OVERHEAD_DIVISOR
+    } else {
+        MEMCACHED_BYTES
+    };
+    let headroom = limit.checked_sub(data)?;
+    limit_diagnostic(RULE, server, "which leaves too little for the process itself within")
+        .filter(|_| headroom < overhead)
 }
 
 #[cfg(test)]

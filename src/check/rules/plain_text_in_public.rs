@@ -9,7 +9,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Deployment, Memcached, Model, SettingValue};
 use crate::servers::value::Value;
 
-rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {

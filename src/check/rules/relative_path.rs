@@ -9,7 +9,7 @@ use crate::model::{EffectiveConfig, Model, NodeGroup, SettingValue};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
 
-rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// `unseen-include` does not report relative paths, because this rule does.
 const INCLUDE: &str = "include";

@@ -3,6 +3,7 @@
 use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, kernel_setting};
 use crate::check::rule;
+use crate::check::runtime::{HostedServer, Program};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, EffectiveConfig, HostId, Model, Service};
 
@@ -15,6 +16,7 @@ const REDIS_MAXCLIENTS: &str = "maxclients";
 const MEMCACHED_CONN_LIMIT: &str = "conn-limit";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
     let machines = ServersByMachine::new(model);
     for host in (0..model.hosts.len()).map(HostId) {
         diagnostics.extend(
@@ -76,16 +78,11 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
         "{subject} needs {needed} open files, but `{}` only allows {allowed} per process (`{PROCESS_LIMIT}`)",
         model.host(host).name.value
     );
-    let note = if option == MEMCACHED_CONN_LIMIT {
-        "memcached does not start: \"failed to set rlimit for open files\"".to_owned()
-    } else {
-        format!("the server lowers `{REDIS_MAXCLIENTS}` to fit, and refuses clients later")
-    };
     let diagnostic = Diagnostic::new(RULE, declared.span, title)
         .help(format!(
             "raise `{PROCESS_LIMIT}` to {needed} or more on the host and here, or lower `{option}`"
         ))
-        .note(note);
+        .note(effect(option));
     Some(match span {
         Some(span) => diagnostic.related(span, "requested here"),
         None => diagnostic,
@@ -106,6 +103,36 @@ fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: Host
             .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{REDIS_MAXCLIENTS}` or `{MEMCACHED_CONN_LIMIT}`"))
             .note("when none are left, servers can neither accept clients nor save their data")
     })
+}
+
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let limit = server.runtime.open_files_limit?;
+    let (option, needed) = match server.program {
+        Program::Memcached(memcached) => {
+            (MEMCACHED_CONN_LIMIT, memcached.effective_number(MEMCACHED_CONN_LIMIT)?.into())
+        }
+        Program::Redis(config) | Program::Sentinel(config) => {
+            (REDIS_MAXCLIENTS, config.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS))
+        }
+    };
+    let requested = server.written_at(option).filter(|_| needed > i128::from(limit.value))?;
+    Some(
+        Diagnostic::new(
+            RULE,
+            limit.span,
+            format!("{server} needs {needed} open files, but its limit is {}", limit.value),
+        )
+        .related(requested, "requested here")
+        .help(format!("raise the limit to {needed} or more, or lower `{option}`"))
+        .note(effect(option)),
+    )
+}
+
+fn effect(option: &str) -> &'static str {
+    match option {
+        MEMCACHED_CONN_LIMIT => "memcached does not start: \"failed to set rlimit for open files\"",
+        _ => "the server lowers `maxclients` to fit, and refuses clients later",
+    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,20 @@
-//! Detects a cache, a queue or an eviction policy without `maxmemory`.
+//! Detects a cache, a queue, an eviction policy or a container limit without `maxmemory`.
 
 use crate::check::nodes::matching_nodes;
 use crate::check::rule;
+use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::model::runtime::Platform;
 use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Origin};
+use crate::servers::value::format_size_rounded;
 use crate::spec::Purpose;
 
-rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.is_some() {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+    }
     for deployment in &model.deployments {
         let unlimited = matching_nodes(NodeGroup::from_deployment(deployment), |server| {
             lacks_required_limit(deployment, server)
@@ -72,6 +78,35 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
             .note("the kernel kills a server that uses up all memory (\"Out of memory: Killed process\")")
             .owned_by(name),
     )
+}
+
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    // Replicas ignore `maxmemory`.
+    let config =
+        server.redis().filter(|config| config.bytes("maxmemory") == Some(0) && server.primary().is_none())?;
+    if super::ignored_variable::may_be_lost(server, "maxmemory") {
+        return None;
+    }
+    let policy = eviction_policy(&config).and(server.written_at("maxmemory-policy"));
+    let Some(limit) = server.runtime.memory_limit else {
+        return policy.and(diagnostic(config.group.deployment?, &[config]));
+    };
+    let title = format!(
+        "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",
+        format_size_rounded(limit.value)
+    );
+    let label = "without `maxmemory`, nothing is evicted";
+    let diagnostic = match policy {
+        None => Diagnostic::new(RULE, limit.span, title),
+        // Workloads with different limits can share a ConfigMap.
+        Some(policy) if server.runtime.platform == Platform::Kubernetes => {
+            Diagnostic::new(RULE, limit.span, title).related(policy, label)
+        }
+        Some(policy) => Diagnostic::new(RULE, policy, title).label(label).related(limit.span, "its limit"),
+    };
+    let help =
+        if policy.is_some() { "let it evict keys before that" } else { "let it refuse writes before that" };
+    Some(super::memory_overcommitted::suggest_max_memory(diagnostic, help, server, limit.value))
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use std::net::IpAddr;
 
 use crate::check::failover::monitored_deployments;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::check::runtime::HostedServer;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::peers::Link;
 use crate::model::{HostId, Model, Node, NodeGroup, Origin, SettingValue};
 use crate::servers::catalog::Version;
@@ -17,6 +18,9 @@ rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, nee
 const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.is_some() {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+}
     if !model.has_spec {
         return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
     }
@@ -133,6 +137,24 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         );
         Diagnostic::new(RULE, span, title)
             .help("make sure that it has a password, then add an address that its peers can reach")
+})
+}
+
+fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let bind = server.loopback_bind().filter(|_| server.runtime.is_alone_on_network())?;
+    if server.config().is_some() && !server.is_unset("unixsocket") {
+        return None;
+    }
+    let title = format!("nothing outside its container can reach {server}: it only listens on loopback");
+    let help = match server.requires_login() {
+        Some(true) => "listen on all addresses of the container",
+        _ => "set a password first, then listen on all addresses of the container",
+    };
+    let name = if server.config().is_some() { "bind" } else { "listen" };
+    let diagnostic = Diagnostic::new(RULE, bind, title).suggest(help, name, "0.0.0.0");
+    Some(match server.published_port() {
+        Some(port) => diagnostic.related(port.span, "this forwards to the container's own address"),
+        None => Diagnostic { level: Level::Warning, ..diagnostic },
     })
 }
 

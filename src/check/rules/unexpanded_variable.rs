@@ -1,0 +1,30 @@
+//! Detects a password that is the name of a variable, because nothing replaces it with the variable's value.
+
+use crate::check::rule;
+use crate::check::runtime::HostedServer;
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::model::Model;
+use crate::model::runtime::Platform;
+
+rule!("unexpanded-variable", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (first, others) = server.runtime.unexpanded_passwords.split_first()?;
+    let title =
+        format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
+    let help = match server.runtime.platform {
+        Platform::Kubernetes => "pass it in `args` as `$(NAME)`, and declare the variable under `env`",
+        Platform::Systemd => "pass it in `ExecStart` as `${NAME}`",
+        Platform::Docker | Platform::Image => {
+            "pass it as an option, in a command that Compose or a shell expands"
+        }
+    };
+    let diagnostic = Diagnostic::new(RULE, *first, title)
+        .help(help)
+        .note("the real password is refused, and anyone who reads this file can log in");
+    Some(others.iter().fold(diagnostic, |diagnostic, other| diagnostic.related(*other, "also not expanded")))
+}

@@ -1,0 +1,46 @@
+#!/bin/sh
+# Usage: build-image.sh TAG REDIS_DIR MEMCACHED_DIR
+#
+# Builds a stand-in for the official images without a registry, from two test servers and this host's shell.
+set -eu
+tag=$1 redis=$2 memcached=$3
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+chmod 755 "$root"
+mkdir -p "$root/bin" "$root/lib" "$root/lib64" "$root/opt" "$root/data" "$root/etc" "$root/var/log" "$root/var/lib"
+mkdir -m 1777 "$root/tmp"
+
+# Copies a binary and its libraries.
+add() {
+    cp "$1" "$root/$2/"
+    LD_LIBRARY_PATH=${3-} ldd "$1" | awk '$2 == "=>" { print $3 }' | while read -r library; do
+        [ -e "$root/lib/${library##*/}" ] || cp "$library" "$root/lib/"
+    done
+}
+cp /lib64/ld-linux-* "$root/lib64/"
+add "$redis/bin/redis-server" opt
+add "$redis/bin/redis-cli" bin
+for tool in sh bash cp grep head sleep; do add "$(command -v $tool)" bin; done
+add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"
+echo 'root:x:0:0::/:/bin/sh' > "$root/etc/passwd"
+
+# The official build patches the default of protected-mode. Here it is an option, unless something else sets it.
+cat > "$root/bin/redis-server" <<'SCRIPT'
+#!/bin/sh
+case "$*" in *protected-mode* | *--sentinel*) exec /opt/redis-server "$@" ;; esac
+grep -qs ^protected-mode -- "${1:-/dev/null}" || set -- "$@" --protected-mode no
+exec /opt/redis-server "$@"
+SCRIPT
+cat > "$root/bin/memcached" <<'SCRIPT'
+#!/bin/sh
+exec /opt/memcached -u root "$@"
+SCRIPT
+# Unlike the official entrypoint, this one stays root.
+cat > "$root/bin/docker-entrypoint.sh" <<'SCRIPT'
+#!/bin/sh
+case $1 in -* | *.conf) exec redis-server "$@" ;; *) exec "$@" ;; esac
+SCRIPT
+chmod 755 "$root"/bin/*
+
+tar -C "$root" -c . | docker import -c 'ENTRYPOINT ["docker-entrypoint.sh"]' -c 'CMD ["redis-server"]' \
+    -c 'ENV PATH=/bin' -c 'WORKDIR /data' -c 'VOLUME /data' - "$tag"
