@@ -14,6 +14,7 @@ mod bootstrap;
 mod catalog;
 mod config_conformance;
 mod container_examples;
+mod containers;
 mod derived_permissions;
 mod drift;
 mod examples;

@@ -1,0 +1,7 @@
+services:
+  store:
+    image: redis:7.4
+    command: redis-server --appendonly yes
+    volumes: ["store:/data"]
+volumes:
+  store:

@@ -1,0 +1,5 @@
+services:
+  store:
+    image: redis:7.4
+    environment:
+      REDIS_ARGS: --maxmemory 100mb

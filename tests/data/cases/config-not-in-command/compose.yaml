@@ -1,0 +1,4 @@
+services:
+  store:
+    image: redis:7.4
+    volumes: ["./redis.conf:/etc/redis/redis.conf"]

@@ -1,0 +1,4 @@
+services:
+  store:
+    image: redis:7.4
+    ports: ["127.0.0.1:6380:6380"]

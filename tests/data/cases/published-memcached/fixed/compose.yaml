@@ -1,0 +1,4 @@
+services:
+  store:
+    image: memcached:1.6
+    command: memcached -m 64

@@ -1,0 +1,5 @@
+services:
+  store:
+    image: redis:7.4
+    deploy:
+      replicas: 1

@@ -1,0 +1,2 @@
+echo starting
+exec redis-server --save 900 1

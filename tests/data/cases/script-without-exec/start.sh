@@ -1,0 +1,2 @@
+echo starting
+redis-server --save 900 1

@@ -1,0 +1,5 @@
+services:
+  store:
+    image: redis:7.4
+    command: sh -c "cp -n /etc/sentinel.conf /data/sentinel.conf; exec redis-server /data/sentinel.conf --sentinel"
+    volumes: ["./sentinel.conf:/etc/sentinel.conf:ro"]

@@ -1,0 +1,6 @@
+services:
+  store:
+    image: redis:7.4
+    volumes: ["store:/data"]
+volumes:
+  store:

@@ -1,0 +1,116 @@
+//! Runs the cases about containers on a real Docker engine: the symptom must appear with the faulty files, and not
+//! with the fixed ones. The image only imitates the official ones: see build-image.sh.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+
+use regex::Regex;
+use serde::Deserialize;
+use tempfile::TempDir;
+
+use crate::support::files::{repo_path, tree, write};
+use crate::support::servers::{Engine, Servers};
+use crate::support::tls::Certificates;
+use crate::support::tools::{run_successfully, tool_path};
+use crate::support::wait::{TIMEOUT, try_until};
+
+/// Most of the time is spent waiting for the engine.
+const PARALLEL_CASES: usize = 6;
+
+#[derive(Deserialize)]
+struct Symptom {
+    observe: String,
+    faulty: String,
+    fixed: String,
+}
+
+struct Image {
+    tag: String,
+}
+
+impl Image {
+    fn build() -> Self {
+        let tag = format!("cachewright-test:{}", std::process::id());
+        let servers = [Servers::get(Engine::Redis, "7.4"), Servers::get(Engine::Memcached, "1.6.18")];
+        let dirs = servers.map(|server| server.binary.ancestors().nth(2).unwrap());
+        let script = repo_path("tests/servers/containers/build-image.sh");
+        run_successfully(Command::new("sh").arg(script).arg(&tag).args(dirs));
+        Image { tag }
+    }
+}
+
+impl Drop for Image {
+    fn drop(&mut self) {
+        let _ = Command::new("docker").args(["rmi", &self.tag]).output();
+    }
+}
+
+/// A running copy of a case, with our image, random ports on loopback, and no route to other hosts.
+struct Project {
+    dir: TempDir,
+}
+
+impl Project {
+    fn start(case: &Path, image: &Image, tls: &Certificates) -> Self {
+        let project = Project { dir: TempDir::with_prefix("cachewright-").unwrap() };
+        let dir = project.dir.path();
+        for (path, bytes) in tree(case) {
+            write(&dir.join(path), &bytes, 0o644);
+        }
+        for (name, path) in [("cert.pem", tls.cert()), ("key.pem", tls.key()), ("ca.pem", tls.ca_cert())] {
+            write(&dir.join("tls").join(name), &std::fs::read(path).unwrap(), 0o600);
+        }
+        let text = std::fs::read_to_string(case.join("compose.yaml")).unwrap();
+        let text = Regex::new("image: .*").unwrap().replace_all(&text, format!("image: {}", image.tag));
+        let text = Regex::new(r#""[\d.:]+:(\d+)""#).unwrap().replace_all(&text, r#""127.0.0.1::$1""#);
+        let text = format!("{text}networks:\n  default:\n    internal: {}\n", !text.contains("ports:"));
+        std::fs::write(dir.join("compose.yaml"), text).unwrap();
+        run_successfully(&mut project.shell(r#""$COMPOSE" up --detach"#));
+        project
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let mut command = Command::new("bash");
+        command.arg("-c").arg(format!("{}\n{script}", include_str!("observe.sh"))).current_dir(&self.dir);
+        command.env("COMPOSE", tool_path("compose/bin/docker-compose"));
+        command.env("COMPOSE_PROJECT_NAME", self.dir.path().file_name().unwrap().to_ascii_lowercase());
+        command
+    }
+
+    /// The first output that contains `expected`, or the last one before the timeout.
+    fn observe(&self, script: &str, expected: &str) -> String {
+        let mut output = String::new();
+        try_until(TIMEOUT, || {
+            output = String::from_utf8_lossy(&self.shell(script).output().unwrap().stdout).into_owned();
+            output.contains(expected).then_some(())
+        });
+        output
+    }
+}
+
+impl Drop for Project {
+    fn drop(&mut self) {
+        let _ = self.shell(r#""$COMPOSE" down --volumes --timeout 0"#).output();
+    }
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --hosts"]
+fn only_faulty_cases_show_their_symptom_as_root() {
+    let symptoms: BTreeMap<String, Symptom> = toml::from_str(include_str!("symptoms.toml")).unwrap();
+    let (image, tls) = (Image::build(), Certificates::generate());
+    let confirm = |(name, Symptom { observe, faulty, fixed }): (&String, &Symptom)| {
+        for (variant, expected, other) in [("", faulty, fixed), ("fixed", fixed, faulty)] {
+            let case = repo_path("tests/data/cases").join(name).join(variant);
+            let output = Project::start(&case, &image, &tls).observe(observe, expected);
+            assert!(output.contains(expected) && !output.contains(other), "{name}/{variant}: {output}");
+        }
+    };
+    std::thread::scope(|scope| {
+        for first in 0..PARALLEL_CASES {
+            let share = symptoms.iter().skip(first).step_by(PARALLEL_CASES);
+            scope.spawn(move || share.for_each(confirm));
+        }
+    });
+}
