@@ -10,7 +10,7 @@ use super::memcached::MemcachedServer;
 use crate::diagnostic::{Span, Spanned};
 use crate::model::runtime::{Mount, PortScope, PublishedPort, Runtime};
 use crate::model::{EffectiveConfig, Model};
-use crate::servers::value::{PrimaryAddress, Value};
+use crate::servers::value::Value;
 
 const SENTINEL_PORT: u16 = 26379;
 
@@ -146,18 +146,15 @@ impl<'m> HostedServer<'m> {
                 (login != Authentication::Unknown).then_some(login != Authentication::NotRequired)
             }
             Program::Sentinel(config) => {
-                let is_known = !self.runtime.declares_users && !config.group.has_invalid(&["requirepass"]);
+                let is_known =
+                    !self.runtime.declares_default_user && !config.group.has_invalid(&["requirepass"]);
                 is_known.then(|| config.setting("requirepass").is_some_and(is_non_empty))
             }
         }
     }
 
-    /// The primary that it replicates from at start.
-    pub(super) fn primary(&self) -> Option<&'m PrimaryAddress> {
-        match self.redis()?.value("replicaof")? {
-            Value::ReplicaOf(primary) => primary.as_ref(),
-            _ => None,
-        }
+    pub(super) fn is_replica(&self) -> bool {
+        matches!(self.redis().and_then(|config| config.value("replicaof")), Some(Value::ReplicaOf(Some(_))))
     }
 
     /// The setting that makes it fork into the background.

@@ -65,8 +65,8 @@ pub struct Runtime {
     pub unexpanded_passwords: Vec<Span>,
     /// Directives that need a directory which certainly does not exist.
     pub missing_dirs: Vec<(&'static str, PathBuf)>,
-    /// Whether it has `user` lines or an ACL file. The model of a sentinel does not show them.
-    pub declares_users: bool,
+    /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
+    pub declares_default_user: bool,
 }
 
 impl Runtime {

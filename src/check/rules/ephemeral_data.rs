@@ -64,12 +64,11 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -
         && !files.any(|file| file.starts_with(path))
 }
 
-/// The setting which shows that the user wants to keep the data. The sample redis.conf has `save` lines and the cluster
+/// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, and the cluster
 /// tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
 fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
     let aof = server.written_at("appendonly").filter(|_| config.bool_equals("appendonly", true));
-    let rdb = server
-        .written_at("save")
-        .filter(|_| config.saves_snapshots() && server.runtime.config_file.is_none());
-    aof.or(rdb).filter(|_| config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof"))
+    let rdb = server.written_at("save").filter(|_| config.saves_snapshots());
+    let is_standalone = config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
+    aof.or(rdb).filter(|_| is_standalone && server.runtime.config_file.is_none())
 }

@@ -64,11 +64,14 @@ fn check_output(server: &HostedServer<'_>, directive: &str) -> Option<Diagnostic
 /// A diagnostic at what makes the path read-only.
 fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnostic> {
     if let Some(mount) = runtime.mount_containing(path) {
-        return mount.is_read_only.then(|| Diagnostic::new(RULE, mount.span, title));
+        // A drop-in on the host may add writable paths to a unit.
+        let level = if runtime.is_container() { RULE.level } else { Level::Warning };
+        return mount.is_read_only.then(|| Diagnostic { level, ..Diagnostic::new(RULE, mount.span, title) });
     }
     let root = runtime.read_only_root?;
     // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
-    let may_be_volume = runtime.platform == Platform::Kubernetes && path.starts_with("/data");
+    let may_be_volume = runtime.platform == Platform::Kubernetes
+        && runtime.image.is_none_or(|image| image.volume.iter().any(|volume| path.starts_with(volume)));
     let is_on_root =
         path.has_root() && !path.starts_with("/dev") && !path.starts_with("/proc") && !may_be_volume;
     // Only a warning: Podman and systemd add writable directories of their own.

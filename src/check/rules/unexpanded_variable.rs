@@ -18,10 +18,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
     let help = match server.runtime.platform {
         Platform::Kubernetes => "pass it in `args` as `$(NAME)`, and declare the variable under `env`",
-        Platform::Systemd => "pass it in `ExecStart` as `${NAME}`",
-        Platform::Docker | Platform::Image => {
-            "pass it as an option, in a command that Compose or a shell expands"
-        }
+        _ => "pass it as an option, in a command that Compose or a shell expands",
     };
     let diagnostic = Diagnostic::new(RULE, *first, title)
         .help(help)

@@ -83,7 +83,7 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
 fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // Replicas ignore `maxmemory`.
     let config =
-        server.redis().filter(|config| config.bytes("maxmemory") == Some(0) && server.primary().is_none())?;
+        server.redis().filter(|config| config.bytes("maxmemory") == Some(0) && !server.is_replica())?;
     if super::ignored_variable::may_be_lost(server, "maxmemory") {
         return None;
     }

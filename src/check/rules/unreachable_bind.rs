@@ -20,7 +20,7 @@ const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.is_some() {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
-}
+    }
     if !model.has_spec {
         return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
     }
@@ -137,7 +137,7 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         );
         Diagnostic::new(RULE, span, title)
             .help("make sure that it has a password, then add an address that its peers can reach")
-})
+    })
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {

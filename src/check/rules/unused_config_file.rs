@@ -12,15 +12,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    // Beside a file that it reads, others are usually for other roles.
     let runtime = server.runtime;
-    let reads_own_file = runtime
-        .config_file
-        .as_ref()
-        .is_some_and(|file| runtime.flags_variable.is_none() || runtime.mount_containing(file).is_some());
-    let file =
-        runtime.unused_config_files.first().filter(|_| !reads_own_file && server.config().is_some())?;
+    let file = runtime.unused_config_files.first()?;
     let help = match runtime.flags_variable {
+        _ if server.config().is_none() => {
+            "memcached has no configuration file: pass its lines as options".to_owned()
+        }
         Some(flags) => format!("add `--include {}` to `{flags}`, or remove the file", file.display()),
         None => "pass its path as the first argument of the server, or remove the file".to_owned(),
     };

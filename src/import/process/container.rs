@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
-use super::{Environment, FileSystem, Process, image_script, shell};
+use super::{Environment, FileSystem, Process, image_script, inspect, shell};
 use crate::diagnostic::{MappedText, Span, Spanned};
 use crate::import::server::{exits_immediately, server_binary};
 use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
-use crate::model::runtime::{Mount, Platform, ProbeKind, Runtime, Storage, Workload};
+use crate::model::runtime::{Mount, NetworkMode, Platform, ProbeKind, Runtime, Storage, Workload};
 use crate::servers::catalog::Engine;
 use crate::servers::catalog::image::{Product, is_tool_name};
 
@@ -73,7 +73,7 @@ impl Container {
         shell::trace(Process { args: self.own_args().cloned().collect(), ..process }, &|_| false, loader).end
     }
 
-    fn own_args(&self) -> impl Iterator<Item = &MappedText> {
+    pub(super) fn own_args(&self) -> impl Iterator<Item = &MappedText> {
         self.entrypoint.iter().chain(&self.command).flatten()
     }
 
@@ -154,7 +154,17 @@ impl Container {
         image.complete(&mut server, loader);
 
         let mut runtime = server.runtime.take().unwrap_or_default();
-        (runtime.is_last_command, runtime.shell_parent) = (call.is_last_command, call.shell_parent);
+        runtime.is_last_command = call.is_last_command;
+        runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
+        runtime.declares_default_user = server.declares_default_user();
+        runtime.image_directives = inspect::image_directives(&server, image.span, &loader.sources);
+        let probes = self.exec_probes.iter();
+        runtime
+            .probes
+            .extend(probes.filter_map(|probe| probe.analyze(self.process(image), &self.addresses, loader)));
+        if startup.server_calls.len() > 1 {
+            runtime.network.get_or_insert(Spanned::new(NetworkMode::Shared, self.name.span()));
+        }
         // A custom image has its own working directory.
         runtime.working_dir.take_if(|_| image.facts.is_none() && self.working_dir.is_none());
         runtime.flags_variable = image
@@ -166,6 +176,10 @@ impl Container {
         {
             runtime.unused_variables = unused_variables(&call.process.env);
             runtime.unused_config_files = self.unused_config_files(&server, loader);
+            runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
+            if image.stock().is_some_and(|facts| facts.own_files.is_empty()) && runtime.has_known_mounts() {
+                runtime.missing_dirs = inspect::missing_dirs(&server, &call.process.files);
+            }
         }
         server.runtime = Some(runtime);
         server

@@ -6,6 +6,8 @@ mod container_files;
 mod container_image;
 mod filesystem;
 mod image_script;
+mod inspect;
+mod probe;
 pub(super) mod shell;
 
 use std::collections::BTreeMap;

@@ -11,14 +11,20 @@ const LOCAL_HOSTS: [&str; 5] = ["localhost", "127.0.0.1", "::1", "${hostname}", 
 
 impl ExecProbe {
     /// `None` unless it makes exactly one call, to its own container, and fails if that cannot connect.
-    pub(super) fn analyze(&self, container: &Process, addresses: &[String], loader: &mut Loader<'_>) -> Option<Probe> {
+    pub(super) fn analyze(
+        &self,
+        container: Process,
+        addresses: &[String],
+        loader: &mut Loader<'_>,
+    ) -> Option<Probe> {
         let text = self.args.iter().map(MappedText::as_str).collect::<Vec<_>>().join(" ");
         let text = text.trim_end().trim_end_matches("|| exit 1");
         if text.contains("||") || text.contains("exit 0") {
             return None;
         }
-        let is_client = |program: &str| matches!(program.rsplit('/').next(), Some("redis-cli" | "valkey-cli"));
-        let process = Process { args: self.args.clone(), ..container.clone() };
+        let is_client =
+            |program: &str| matches!(program.rsplit('/').next(), Some("redis-cli" | "valkey-cli"));
+        let process = Process { args: self.args.clone(), ..container };
         let trace = shell::trace(process, &is_client, loader);
         let [call] = <[_; 1]>::try_from(trace.invocations).ok().filter(|_| trace.unfollowed.is_empty())?;
         let action = read_call(call.process, addresses, checks_reply(text))?;
@@ -41,7 +47,9 @@ fn checks_reply(command: &str) -> Option<bool> {
 fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<bool>) -> Option<ProbeAction> {
     let mut logs_in = PASSWORD_VARIABLES.iter().any(|name| call.env.read(name).is_some());
     let (mut port, mut uses_tls) = (DEFAULT_PORT, false);
-    let is_local = |host: &str| LOCAL_HOSTS.contains(&host) || addresses.iter().any(|own| own.split('.').next() == Some(host));
+    let is_local = |host: &str| {
+        LOCAL_HOSTS.contains(&host) || addresses.iter().any(|own| own.split('.').next() == Some(host))
+    };
     let mut args = call.args.iter().skip(1);
     // Options after the command are sent to the server as its arguments.
     let command = loop {
@@ -51,7 +59,9 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
             "-a" | "--pass" => logs_in = args.next().is_some(),
             "--tls" => uses_tls = true,
             "-e" => checks_reply = checks_reply.and(Some(true)),
-            "-n" | "-t" | "--user" | "--cert" | "--key" | "--cacert" | "--cacertdir" | "--sni" => _ = args.next()?,
+            "-n" | "-t" | "--user" | "--cert" | "--key" | "--cacert" | "--cacertdir" | "--sni" => {
+                _ = args.next()?
+            }
             "-c" | "--raw" | "--no-raw" | "--no-auth-warning" | "--insecure" => {}
             option if option.starts_with('-') => return None,
             command => break command.to_ascii_lowercase(),
