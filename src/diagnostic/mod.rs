@@ -245,6 +245,11 @@ impl Diagnostic {
         }
     }
 
+    /// Its own span, and the related ones.
+    pub(crate) fn spans(&self) -> impl Iterator<Item = Span> {
+        self.span().into_iter().chain(self.related.iter().map(|related| related.span))
+    }
+
     /// `None` if it does not point into a source file.
     pub fn span(&self) -> Option<Span> {
         match self.location {

@@ -105,11 +105,11 @@ impl Redaction {
         words.retain(|word| {
             word.len() >= MIN_SECRET_BYTES && !COMMON_WORDS.contains(&word.to_ascii_lowercase())
         });
-        for id in self.ranges.keys() {
+        for (id, source) in sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
             if words.is_empty() {
                 return;
             }
-            let visible = self.redact_span(sources, Sources::span(*id, 0..sources.get(*id).text.len()));
+            let visible = self.redact_span(sources, Sources::span(id, 0..source.text.len()));
             for name in visible.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)) {
                 for word in name.split(['-', '_']).chain([name]) {
                     words.remove(word);

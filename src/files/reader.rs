@@ -134,8 +134,9 @@ impl ConfinedReader {
     pub(crate) fn read_config_input(&self, name: &Path) -> Result<String, FileError> {
         self.read_text(name, |real_path, text| {
             // Manifests hold passwords in too many forms to let an MCP client choose one.
-            let is_user_manifest =
-                self.allowed_paths.is_some() && is_manifest(name, text) && is_manifest(real_path, text);
+            let is_user_manifest = self.allowed_paths.is_some()
+                && is_manifest(real_path, text)
+                && (name.file_name() == real_path.file_name() || is_manifest(name, text));
             if is_user_manifest { Ok(()) } else { expect_server_config(text) }
         })
     }
@@ -147,11 +148,14 @@ impl ConfinedReader {
 
     /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
     pub(crate) fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
-        let real_path = self.resolve(path)?;
-        if let Some(tree) = self.revision_containing(&real_path) {
-            return tree.read(&real_path);
+        self.read_resolved(&self.resolve(path)?)
+    }
+
+    fn read_resolved(&self, real_path: &Path) -> Result<Vec<u8>, FileError> {
+        if let Some(tree) = self.revision_containing(real_path) {
+            return tree.read(real_path);
         }
-        let (root, relative) = self.open_root(&real_path)?;
+        let (root, relative) = self.open_root(real_path)?;
         read_regular(
             root.open_with(relative, OpenOptions::new().read(true).custom_flags(O_NONBLOCK))?.into_std(),
         )
@@ -184,6 +188,8 @@ impl ConfinedReader {
         let real_path =
             paths::resolve(&self.base_dir.join(path), |link| match self.revision_containing(link) {
                 Some(tree) => tree.read_link(link),
+                // Roots have no symlinks in their path, and most lookups of a large walk would be for them.
+                None if self.roots.first().is_some_and(|root| root.starts_with(link)) => None,
                 None => fs::read_link(link).ok(),
             })?;
         self.root_containing(&real_path)?;
@@ -206,7 +212,7 @@ impl ConfinedReader {
             return decode(path, self.read_direct_input(input)?);
         }
         let real_path = self.resolve(path)?;
-        let text = decode(path, self.read_bytes(&real_path)?)?;
+        let text = decode(path, self.read_resolved(&real_path)?)?;
         if !self.allowed_paths.iter().flatten().any(|allowed| *allowed == real_path) {
             check_content(&real_path, &text)?;
         }

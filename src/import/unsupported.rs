@@ -34,6 +34,8 @@ const TERRAFORM_RESOURCES: [&str; 10] = [
     "google_memcache_instance",
 ];
 
+const TEMPLATE_TAGS: [&str; 3] = ["{{", "{%", "<%"];
+
 /// Charts and images that have a server's name in theirs, but are tools for it.
 const TOOL_WORDS: [&str; 6] = ["exporter", "operator", "insight", "commander", "proxy", "-ui"];
 
@@ -135,11 +137,14 @@ fn is_chart_template(path: &Path, text: &str) -> bool {
 }
 
 fn starts_with_tag(text: &str) -> bool {
-    ["{{", "{%", "<%"].iter().any(|tag| text.trim_start().starts_with(tag))
+    TEMPLATE_TAGS.iter().any(|tag| text.trim_start().starts_with(tag))
 }
 
 /// Ignores tags inside scalars, which are data: a ConfigMap can hold another program's template.
 fn is_yaml_template(text: &str) -> bool {
+    if !TEMPLATE_TAGS.iter().any(|tag| text.contains(tag)) {
+        return false;
+    }
     let mut scalar_margin = usize::MAX;
     code_lines(text).any(|line| {
         if indentation(line) > scalar_margin {

@@ -18,7 +18,7 @@ pub(crate) mod measure;
 mod silence;
 pub(crate) mod upgrade;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::check::{Checked, apply_lints};
@@ -105,10 +105,14 @@ impl Compiled {
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
         let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
         let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
+        let marked = self.diagnostics.iter().chain(extra.iter()).flat_map(Diagnostic::spans);
+        let quoted: BTreeSet<_> = marked.map(|span| self.sources.resolve(span).source).collect();
         for (id, source) in self.sources.with_ids() {
             let is_template = templates.iter().any(|file| file.source == id);
             if source.syntax != Syntax::Spec {
-                spans.extend(locate::passwords::in_source(id, &self.sources));
+                if source.is_mapped() || quoted.contains(&id) {
+                    spans.extend(locate::passwords::in_source(id, &self.sources));
+                }
             } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
                 spans.push(Sources::span(id, 0..source.text.len()));
             } else if !is_template {

@@ -41,9 +41,7 @@ fn check_exit_codes_distinguish_findings_from_usage_errors() {
     assert_eq!(check(&[Path::new("/nowhere/at-all.toml")]), Some(2));
     assert_eq!(check(&[&valid, &wrong, Path::new("/nowhere/at-all.toml")]), Some(2));
     assert_eq!(check(&[&valid, &wrong]), Some(1));
-    for args in
-        [&["check"][..], &["chekc"], &["check", "--format", "xml", "x"], &[], &["explain", "no-such-rule"]]
-    {
+    for args in [&["chekc"][..], &["check", "--format", "xml", "x"], &[], &["explain", "no-such-rule"]] {
         assert_eq!(run(args).code, Some(2), "{args:?}");
     }
     assert_eq!(run(&["--version"]).code, Some(0));
@@ -53,8 +51,8 @@ fn check_exit_codes_distinguish_findings_from_usage_errors() {
 fn files_that_are_not_specs_are_recognized() {
     let (temp, path) = spec_dir("");
     let dir = run(&["check", temp.path().to_str().unwrap()]);
-    assert_eq!(dir.code, Some(2));
-    assert!(dir.out.contains("directory"), "{}", dir.out);
+    assert_eq!(dir.code, Some(0));
+    assert!(dir.out.contains("no Redis, Valkey or memcached servers found"), "{}", dir.out);
     std::fs::write(&path, b"name = \"\xff\"\n").unwrap();
     let bytes = capture(cachewright().arg("check").arg(&path));
     assert_eq!(bytes.code, Some(2));

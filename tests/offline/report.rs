@@ -445,7 +445,7 @@ mod json {
         let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
         let value: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert_eq!(value["findings"], serde_json::json!([]));
-        assert_eq!(value["summary"], serde_json::json!({"errors": 0, "warnings": 0}));
+        assert_eq!(value["summary"], serde_json::json!({"errors": 0, "warnings": 0, "silenced": 0}));
     }
 }
 

@@ -10,8 +10,9 @@ use super::discover::{UnreadFile, discover};
 use super::existing::check_stack;
 use super::layers::{SplitInputs, split_layers};
 use super::{Compiled, compile, silence};
-use crate::diagnostic::{Diagnostic, Rule};
+use crate::diagnostic::{Diagnostic, Rule, builtin};
 use crate::files::{ConfinedReader, Excludes};
+use crate::import::InputFormat;
 use crate::import::format::mentions_server;
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -50,10 +51,17 @@ pub(crate) fn check_inputs(
     };
     let found_specs = found.found_specs.into_iter().map(check_spec).filter(|(_, spec)| is_spec(spec));
     let specs = found.named_specs.into_iter().map(check_spec).chain(found_specs).collect();
-    let stacks = found
-        .stacks
-        .into_iter()
-        .map(|(group, stack)| (group.name().to_owned(), check_stack(&stack, options.release, options.today)));
+    let stacks = found.stacks.into_iter().map(|(group, stack)| {
+        let mut checked = check_stack(&stack, options.release, options.today);
+        // The chart has a finding and a row of its own. Its values only add their mistakes.
+        if group.format() == InputFormat::HelmValues
+            && found.unread.iter().any(|file| file.is_chart_of(group.name()))
+        {
+            checked.diagnostics.retain_mut(|diagnostic| diagnostic.rule != builtin::PARTLY_CHECKED);
+            checked.servers.clear();
+        }
+        (group.name().to_owned(), checked)
+    });
     CheckRun {
         specs: split_layers(specs, reader),
         stacks: stacks.collect(),

@@ -5,7 +5,6 @@ use std::path::Path;
 use crate::import::format::{code_lines, extension, file_name, mentions_server};
 use crate::import::kind::{has_server_name, is_distinctive_line, is_server_config};
 use crate::import::{InputFormat, UnsupportedFormat};
-use crate::spec::secrets::mentions_secret;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FileClass {
@@ -67,7 +66,6 @@ pub(super) fn classify(path: &Path, text: &str) -> Option<FileClass> {
     }
     match InputFormat::detect(path, text) {
         Some(InputFormat::Conf) if !is_standalone_config(path, text) => None,
-        Some(InputFormat::Conf) if has_shell_placeholder(text) => unsupported(UnsupportedFormat::Template),
         Some(format) => Some(FileClass::Input(format)),
         None => unsupported(UnsupportedFormat::detect(path, text)?),
     }
@@ -97,11 +95,6 @@ fn is_standalone_config(path: &Path, text: &str) -> bool {
         && is_server_config(text)
         && (has_server_name(path) || code_lines(text).any(is_distinctive_line))
         && !FORKS.iter().any(|fork| file_name(path).contains(fork))
-}
-
-/// Whether a value is left to `envsubst` or `sed`, as in `port $PORT`.
-fn has_shell_placeholder(text: &str) -> bool {
-    code_lines(text).any(|line| line.contains(" $") && !mentions_secret(line))
 }
 
 fn may_be_spec(path: &Path, text: &str) -> bool {

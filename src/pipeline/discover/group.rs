@@ -4,15 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::{InputText, parent};
+use crate::diagnostic::{Span, builtin};
 use crate::files::ConfinedReader;
 use crate::import::format::{file_name, mentions_server};
 use crate::import::{ExistingServer, InputFormat, Loader, Stack, compose_projects};
+use crate::pipeline::fix::CanonicalReader;
 
 /// With digits, these mark a directory as one node of a set, unlike `staging` and `production`.
 const NODE_WORDS: [&str; 6] = ["node", "master", "primary", "slave", "replica", "sentinel"];
 
 /// Files of one format that are read together. Never empty.
-pub(in crate::pipeline) struct Group {
+pub(crate) struct Group {
     inputs: Vec<InputText>,
     /// Configuration files that a unit may mean by a path on its host.
     nearby_configs: Vec<InputText>,
@@ -23,16 +25,20 @@ impl Group {
         Group { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
     }
 
-    pub(in crate::pipeline) fn name(&self) -> &Path {
+    pub(crate) fn name(&self) -> &Path {
         &self.inputs[0].path
     }
 
-    pub(in crate::pipeline) fn read_into(&self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    pub(crate) fn format(&self) -> InputFormat {
+        self.inputs[0].format
+    }
+
+    pub(crate) fn read_into(&self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let files: Vec<_> = self.inputs.iter().map(|input| loader.add(&input.path, &input.text)).collect();
         for config in &self.nearby_configs {
             loader.add(&config.path, &config.text);
         }
-        loader.read_group(self.inputs[0].format, &files)
+        loader.read_group(self.format(), &files)
     }
 
     /// `None` if there is nothing to report. Mistakes in files that have nothing to do with caches are not ours.
@@ -42,18 +48,19 @@ impl Group {
         let servers = self.read_into(&mut loader);
         let mut stack = loader.finish(servers);
         if stack.servers.is_empty() && !self.inputs[0].is_named {
+            let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image = |line: &str| line.contains("image") && mentions_server(line);
+            let has_server = |span: Span| stack.sources.get(span.source).text.lines().any(names_image);
             stack.diagnostics.retain_mut(|diagnostic| {
-                diagnostic
-                    .span()
-                    .is_some_and(|span| stack.sources.get(span.source).text.lines().any(names_image))
+                is_relevant && diagnostic.rule == builtin::PARTLY_CHECKED
+                    || diagnostic.span().is_some_and(has_server)
             });
         }
         (!stack.servers.is_empty() || !stack.diagnostics.is_empty()).then_some((self, stack))
     }
 
-    pub(super) fn real_paths(&self, reader: &ConfinedReader) -> impl Iterator<Item = PathBuf> {
-        self.inputs.iter().map(|input| real_path(&input.path, reader))
+    pub(super) fn real_paths(&self) -> impl Iterator<Item = PathBuf> {
+        self.inputs.iter().map(|input| input.real_path.clone())
     }
 
     /// The other files that went into its stack.
@@ -63,12 +70,9 @@ impl Group {
             !is_in(&self.inputs, &source.name)
                 && (source.is_mapped() || !is_in(&self.nearby_configs, &source.name))
         });
-        used.map(|source| real_path(Path::new(&source.name), reader)).collect()
+        let names: BTreeSet<&Path> = used.map(|source| Path::new(&source.name)).collect();
+        names.into_iter().map(|name| reader.canonical_path(name)).collect()
     }
-}
-
-pub(super) fn real_path(path: &Path, reader: &ConfinedReader) -> PathBuf {
-    reader.resolve(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Reads the inputs that have this format.
@@ -137,7 +141,7 @@ fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) ->
         stacks.iter().map(|(group, stack)| group.referenced_files(stack, reader)).collect();
     for index in (0..stacks.len()).rev() {
         let is_used = |path: PathBuf| referenced.iter().any(|files| files.contains(&path));
-        if stacks[index].0.real_paths(reader).all(is_used) {
+        if stacks[index].0.real_paths().all(is_used) {
             stacks.remove(index);
             referenced.remove(index);
         }

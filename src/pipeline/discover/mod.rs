@@ -7,6 +7,7 @@ mod unread;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use classify::{FileClass, classify, is_candidate};
 pub(super) use group::Group;
@@ -14,6 +15,7 @@ use strum::VariantArray;
 pub(super) use unread::UnreadFile;
 use unread::UnreadReason;
 
+use super::fix::CanonicalReader;
 use crate::files::{ConfinedReader, Excludes, FileError};
 use crate::import::format::{code_lines, extension};
 use crate::import::kind::has_server_name;
@@ -36,10 +38,23 @@ pub(super) struct Discovery {
 #[derive(Clone)]
 struct InputText {
     path: PathBuf,
-    text: std::rc::Rc<str>,
+    real_path: PathBuf,
+    text: Rc<str>,
     format: InputFormat,
     /// Whether it is on the command line.
     is_named: bool,
+}
+
+impl InputText {
+    fn new(path: &Path, text: &str, format: InputFormat, reader: &ConfinedReader) -> Self {
+        InputText {
+            path: normalize(path),
+            real_path: reader.canonical_path(path),
+            text: text.into(),
+            format,
+            is_named: false,
+        }
+    }
 }
 
 pub(super) fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Excludes) -> Discovery {
@@ -74,7 +89,7 @@ impl Discovery {
             }
         };
         if let Some(format) = InputFormat::detect(path, &text) {
-            return Some(InputText { path: normalize(path), text: text.into(), format, is_named: true });
+            return Some(InputText { is_named: true, ..InputText::new(path, &text, format, reader) });
         }
         if let Some(format) = UnsupportedFormat::detect(path, &text) {
             self.errors.push(format!("{}: cannot read {format}; {}", path.display(), format.help(path)));
@@ -112,9 +127,7 @@ impl Discovery {
                     if !input_dirs.contains(&(format, parent(&entry).to_owned())) => {}
                 Ok(FileClass::Input(format) | FileClass::Companion(format)) => {
                     match reader.read_config_input(&path) {
-                        Ok(text) => {
-                            inputs.push(InputText { path, text: text.into(), format, is_named: false })
-                        }
+                        Ok(text) => inputs.push(InputText::new(&path, &text, format, reader)),
                         Err(error) => unread(UnreadReason::Error(error)),
                     }
                 }
@@ -134,14 +147,14 @@ impl Discovery {
         for format in InputFormat::VARIANTS {
             let stacks = group::read_groups(*format, &inputs, reader);
             for (group, stack) in &stacks {
-                used.extend(group.real_paths(reader).chain(group.referenced_files(stack, reader)));
+                used.extend(group.real_paths().chain(group.referenced_files(stack, reader)));
             }
-            inputs.retain(|input| !used.contains(&group::real_path(&input.path, reader)));
+            inputs.retain(|input| !used.contains(&input.real_path));
             self.stacks.extend(stacks);
         }
         self.stacks.sort_by(|a, b| a.0.name().cmp(b.0.name()));
         self.skipped.extend(inputs.into_iter().filter(|input| input.is_named).map(|input| input.path));
-        self.unread.retain(|file| used.insert(group::real_path(file.unit(), reader)));
+        self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));
     }
 }
 

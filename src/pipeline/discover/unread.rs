@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::diagnostic::{Diagnostic, Sources, Syntax, builtin};
 use crate::files::{ConfinedReader, FileError};
-use crate::import::UnsupportedFormat;
+use crate::import::{UnsupportedFormat, normalize};
 
 /// A file in a directory that probably defines a server.
 pub(crate) struct UnreadFile {
@@ -29,6 +29,11 @@ impl UnreadFile {
     /// Like [`Self::unit`], but never a mere `.`.
     pub(crate) fn name(&self) -> &Path {
         if self.unit().file_name().is_some() { self.unit() } else { &self.path }
+    }
+
+    pub(crate) fn is_chart_of(&self, values_file: &Path) -> bool {
+        matches!(self.reason, UnreadReason::Unsupported(UnsupportedFormat::Chart))
+            && values_file.starts_with(normalize(self.unit()))
     }
 
     pub(crate) fn diagnose(&self, reader: &ConfinedReader, sources: &mut Sources) -> Diagnostic {

@@ -33,7 +33,7 @@ pub(super) fn diagnostic(server: &CheckedServer) -> Option<Diagnostic> {
     }
     let advice = reasons.iter().take(MAX_REASONS).filter_map(|unknown| unknown.help.as_ref());
     diagnostic.help.extend(advice.filter(|help| seen.insert(help)).map(Help::from));
-    Some(diagnostic.help("to accept this, add the comment `# cachewright: ignore[partly-checked]`"))
+    Some(diagnostic.help("to accept this, put `# cachewright: ignore[partly-checked]` on the line above"))
 }
 
 impl ServerCheck<'_> {

@@ -60,11 +60,7 @@ impl ConfidentialValues {
         if diagnostic.rule == builtin::PARTLY_CHECKED {
             return;
         }
-        let spans: Vec<Span> = diagnostic
-            .span()
-            .into_iter()
-            .chain(diagnostic.related.iter().map(|related| related.span))
-            .collect();
+        let spans: Vec<Span> = diagnostic.spans().collect();
         let mut filter = Filter { values: self, hidden_words: BTreeSet::new(), public_text: String::new() };
         let mut is_touched = server.is_some_and(|server| has_variable_runtime(server, &spans, sources));
         for span in &spans {

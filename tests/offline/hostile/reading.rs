@@ -56,9 +56,8 @@ fn include_and_aclfile_do_not_quote_secrets() {
     let checkout = Checkout::new();
     for name in SECRET_FILES.map(|(name, _)| name).into_iter().chain(["./cred*", ".git/config"]) {
         checkout.write("redis.conf", &format!("include {name}\naclfile {name}\n"));
-        let (check_exit, import_exit) = if name == ".git/config" { (0, 0) } else { (3, 2) };
-        checkout.assert_prints("check redis.conf --version 7.2", check_exit, "unseen-include");
-        checkout.run("import redis.conf --version 7.2 --report", import_exit);
+        checkout.assert_prints("check redis.conf --version 7.2", 3, "partly-checked");
+        checkout.run("import redis.conf --version 7.2 --report", 3);
     }
 }
 
@@ -78,9 +77,9 @@ fn a_compose_volume_cannot_mount_a_secret() {
     checkout.symlink("redis.conf", "secrets.env");
     checkout.write(
         "compose.yml",
-        "services: { cache: { image: 'redis:7.2', volumes: ['./redis.conf:/redis.conf'] } }",
+        "services: { cache: { image: 'redis:7.2', command: /redis.conf, volumes: ['./redis.conf:/redis.conf'] } }",
     );
-    checkout.assert_prints("check compose.yml", 3, "cannot read ./redis.conf");
+    checkout.assert_prints("check compose.yml", 3, "does not look like");
 }
 
 #[test]
@@ -91,24 +90,18 @@ fn a_unit_cannot_print_its_environment_file() {
     checkout.write("unit.conf", unit);
     assert!(checkout.call_mcp("", "check", &json!({ "path": "unit.conf" })).contains("does not look like"));
     checkout.write("redis.service", unit);
-    checkout.assert_prints("check redis.service", 3, "cannot read secrets.env");
-    checkout.assert_prints("import redis.service", 2, "--allow-path FILE");
+    checkout.assert_prints("check redis.service", 1, "values from env files and Secrets are not shown");
+    let output = stdout_and_stderr(&checkout.command("", "import redis.service --report").output().unwrap());
+    assert!(!output.contains(SECRET), "{output}");
 }
 
 #[test]
 fn allow_path_with_a_file_skips_the_content_check() {
     let checkout = Checkout::new();
-    checkout.write("../redis.env", "MEMORY=123mb\n");
-    checkout.write(
-        "redis.service",
-        "EnvironmentFile=../redis.env\nExecStart=redis-server --maxmemory ${MEMORY}\n",
-    );
-    checkout.assert_prints(
-        "check redis.service --allow-path ..",
-        3,
-        "does not look like server configuration",
-    );
-    checkout.assert_prints("import redis.service --allow-path ../redis.env", 0, "123mb");
+    checkout.write("../module.conf", "my-module-size 1\n");
+    checkout.write("redis.conf", "include ../module.conf\n");
+    checkout.assert_prints("check redis.conf --allow-path ..", 3, "does not look like server configuration");
+    checkout.assert_prints("check redis.conf --allow-path ../module.conf", 1, "my-module-size");
 }
 
 #[test]
@@ -209,7 +202,7 @@ fn repeated_includes_are_limited_in_total() {
     let checkout = Checkout::new();
     checkout.write("large.conf", &"#".repeat(3 << 20));
     checkout.write("redis.conf", &"include large.conf\n".repeat(7));
-    checkout.assert_prints("check redis.conf --version 7.2", 0, "16 MiB in total");
+    checkout.assert_prints("check redis.conf --version 7.2", 3, "limit of");
 }
 
 #[test]
@@ -226,7 +219,7 @@ fn a_secret_cannot_pose_as_a_script_or_a_manifest() {
             format!("build: {{dockerfile: {name}}}"),
         ] {
             checkout.write("compose.yml", &format!("services:\n  kv: {{image: 'redis:7.4', {keys}}}\n"));
-            let output = stdout_and_stderr(&checkout.command("", "check").output().unwrap());
+            let output = stdout_and_stderr(&checkout.command("", "check compose.yml").output().unwrap());
             assert!(output.contains("compose.yml") && !output.contains("c4n4ry"), "{keys}\n{output}");
         }
     }

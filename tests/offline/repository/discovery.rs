@@ -55,6 +55,7 @@ fn servers_that_cannot_be_read_are_reported_once_each() {
     let repository = Repository::new(&[
         ("chart/Chart.yaml", "name: shop\ndependencies:\n  - name: redis\n"),
         ("chart/templates/a.yaml", "image: {{ .Values.redis.image }}\n"),
+        ("chart/values.yaml", "redis:\n  architecture: standalone\n  commonConfiguration: hz 10\n"),
         ("large/redis.conf", &format!("maxmemory 1gb\n{}", "#".repeat(5 << 20))),
         ("main.tf", "resource \"aws_elasticache_cluster\" \"a\" {}\n"),
         ("nginx.conf.j2", "proxy_pass {{ redis }};\n"),
