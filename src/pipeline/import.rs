@@ -10,6 +10,7 @@ mod notes;
 mod original;
 mod rendered;
 mod repair;
+mod scale;
 mod settings;
 mod snapshot;
 mod verify;
@@ -61,10 +62,11 @@ pub fn import(
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, String> {
-    let Stack { sources, servers, .. } = stack;
+    let (sources, mut notes) = (&stack.sources, Vec::new());
+    let (servers, stack_indexes) = scale::expand(stack, &mut notes);
     let mut secrets = ImportedSecrets::new(sources);
     let (mut instances, mut originals) = (Vec::new(), Vec::new());
-    for server in servers {
+    for server in &servers {
         let mut instance =
             ImportedInstance::read(server, target(sources, server, release, today)?, &mut secrets);
         let mut original = Original::read(&instance, sources);
@@ -75,7 +77,7 @@ pub fn import(
         instances.push(instance);
         originals.push(original);
     }
-    let mut notes = notes::from_readers(stack, &secrets.spans);
+    notes.extend(notes::from_readers(stack, &secrets.spans));
     if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
@@ -103,6 +105,7 @@ pub fn import(
     for (index, instance) in instances.iter().enumerate() {
         notes.extend(notes::about_server(instance, nodes.get(&index), sources));
     }
+    notes.extend(notes::shared_variables(&nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
     let mut seen = BTreeSet::new();

@@ -11,7 +11,6 @@ use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::spec_files::SpecFiles;
 use cachewright::import::{ConfigKind, Stack};
 use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
@@ -129,7 +128,7 @@ fn accepted_files(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
 /// the spec.
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
     let text = std::fs::read_to_string(path).unwrap();
-    let kind = ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
+    ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
     let files = Stack::from_memory(&[(&path.to_string_lossy(), &text)]);
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);

@@ -61,6 +61,11 @@ impl Environment {
         self.variables.contains_key(name)
     }
 
+    pub(super) fn names_with_value(&self, value: &str) -> impl Iterator<Item = &str> {
+        let matching = self.variables.iter().filter(move |(_, variable)| variable.value.as_str() == value);
+        matching.map(|(name, _)| name.as_str())
+    }
+
     /// Looks up a variable and marks it as used. `None` means that it is certainly unset.
     pub(super) fn read(&mut self, name: &str) -> Option<MappedText> {
         let Some(variable) = self.variables.get_mut(name) else {

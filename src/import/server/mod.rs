@@ -14,7 +14,7 @@ pub(super) use config::{UnreadFile, describe_file, path_suffixes};
 pub(super) use template::mark_placeholders;
 
 use super::loader::{InputFile, normalize};
-use super::process::{FileSystem, Process, shell};
+use super::process::{Environment, FileSystem, Process, shell};
 use super::readers::live::LiveServerInfo;
 use super::{ConfigKind, Loader, Unknown};
 use crate::diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
@@ -47,6 +47,8 @@ pub struct ExistingServer {
     pub acl_file: Option<(SourceId, AclFile)>,
     /// Set if the configuration was read from a running server.
     pub live: Option<LiveServerInfo>,
+    /// The variables that it starts with.
+    pub(super) env: Environment,
     /// Empty if the server is fully known.
     pub unknowns: Vec<Unknown>,
 }
@@ -69,6 +71,7 @@ impl ExistingServer {
             order: Vec::new(),
             acl_file: None,
             live: None,
+            env: Environment::default(),
             unknowns: Vec::new(),
         }
     }
@@ -137,6 +140,7 @@ impl ExistingServer {
 
     /// Reads the arguments of `process` as this server's release does, and the files that they name.
     pub(super) fn load(&mut self, process: &Process, loader: &mut Loader<'_>) -> Vec<UnreadFile> {
+        self.env = process.env.clone();
         let command = match process.args.split_first() {
             Some((program, args)) if self.kind == ConfigKind::Memcached => {
                 CommandLine::memcached(program, args)

@@ -30,11 +30,14 @@ pub(crate) struct ImportedInstance<'f> {
     pub(super) withheld_words: BTreeSet<String>,
 }
 
+const USUAL_MASTER_NAME: &str = "mymaster";
+
 const ANNOUNCE_SETTINGS: [&str; 4] =
     ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
 
 impl<'f> ImportedInstance<'f> {
     pub(crate) fn read(files: &'f ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
+        secrets.begin_server(files);
         let lines: Vec<_> = files.lines().collect();
         let ServerTables { mut config, users } = if files.kind == ConfigKind::Memcached {
             let (config, _) = memcached::read_options(files.start_span().source, files.text());
@@ -42,10 +45,14 @@ impl<'f> ImportedInstance<'f> {
         } else {
             read_server(files, &target, secrets)
         };
-        let monitored = match files.kind {
+        let mut monitored = match files.kind {
             ConfigKind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
             _ => BTreeMap::new(),
         };
+        if files.kind == ConfigKind::Sentinel && monitored.is_empty() && !files.unknowns.is_empty() {
+            // It may still be matched with the server in its pod.
+            monitored.insert(USUAL_MASTER_NAME.to_owned(), MonitoredPrimary::default());
+        }
         let text = |names: &[&str]| names.iter().find_map(|name| as_text(&config.get(name)?.value));
         let bind_address = text(&["bind", "listen"]).and_then(|bind| {
             let is_routable = |address: &&str| {

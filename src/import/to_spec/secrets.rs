@@ -7,7 +7,10 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::diagnostic::{Provenance, Sources, Span};
+use crate::import::process::Environment;
+use crate::import::{ExistingServer, UnknownScope};
 use crate::spec::raw::{RawNode, RawTable, RawValue};
+use crate::spec::secrets::may_hold_secret;
 use crate::spec::{SecretRef, is_env_var, is_reserved_variable};
 
 /// Maps each password found to the environment variable that replaces it.
@@ -15,6 +18,10 @@ use crate::spec::{SecretRef, is_env_var, is_reserved_variable};
 pub struct ImportedSecrets {
     /// Shows where each password comes from. Without it, all of them count as literals.
     sources: Option<Sources>,
+    /// The variables of the server that is being read.
+    env: Environment,
+    /// Whether a script may edit that server's lines, so that a literal password may be a placeholder.
+    may_be_edited: bool,
     variables: BTreeMap<Vec<u8>, Variable>,
     /// The spans to redact.
     pub spans: Vec<Span>,
@@ -37,6 +44,16 @@ impl ImportedSecrets {
         ImportedSecrets { sources: Some(sources.clone()), ..Self::default() }
     }
 
+    /// Sets the server that the following passwords belong to.
+    pub(super) fn begin_server(&mut self, server: &ExistingServer) {
+        self.env = server.env.clone();
+        self.may_be_edited = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
+    }
+
+    pub(super) fn sources(&self) -> Option<&Sources> {
+        self.sources.as_ref()
+    }
+
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
         self.spans.push(span);
@@ -56,13 +73,19 @@ impl ImportedSecrets {
         } else {
             password.strip_prefix("${").and_then(|name| name.strip_suffix('}'))
         };
+        // Of `REDIS_PASSWORD` and `REDIS_MASTER_PASSWORD`, the shorter name fits both uses.
+        let in_env = self
+            .env
+            .names_with_value(password)
+            .filter(|name| may_hold_secret(name))
+            .min_by_key(|name| (!name.contains("PASS"), name.len()));
         let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name);
-        let base = own_name.into_iter().chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
+        let base = own_name.into_iter().chain(in_env).chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
         let taken = self.names();
         let numbered = (2..usize::MAX).map(|number| format!("{base}_{number}"));
         let name =
             std::iter::once(base.to_owned()).chain(numbered).find(|name| !taken.contains(name.as_str()));
-        Variable { name: name.unwrap_or_default(), is_known }
+        Variable { name: name.unwrap_or_default(), is_known: is_known && !self.may_be_edited }
     }
 
     pub fn names(&self) -> BTreeSet<&str> {
@@ -85,18 +108,23 @@ impl ImportedSecrets {
     }
 }
 
-/// The variable that a known password was expanded from, or is assigned to.
+/// The variable that a known password was expanded from, or is the default of.
 fn variable_at<'s>(sources: &'s Sources, span: Span, password: &str) -> Option<&'s str> {
     static EXPANSION: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"^["'>]*\$+(?:(\w+)|\((\w+)\)|\{(\w+)[^}]*\})["']*$"#).expect("the pattern is valid")
     });
-    static ASSIGNMENT: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"\b([A-Z][A-Z0-9_]+)(?::-|=|: +)["']?$"#).expect("the pattern is valid")
-    });
+    static DEFAULT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"\$\{(\w+):?-["']?$"#).expect("the pattern is valid"));
 
     let written = sources.resolve(span);
-    let before = || ASSIGNMENT.captures(sources.slice(Span { start: 0, end: written.start, ..written }));
+    let before = || DEFAULT.captures(sources.slice(Span { start: 0, end: written.start, ..written }));
     let name = EXPANSION.captures(sources.slice(written)).or_else(before)?.iter().flatten().last()?.as_str();
     // A password can look like a variable.
     (!password.contains(name)).then_some(name)
+}
+
+/// If the ACL rule at `span` is a hash that a script computes: a placeholder for it, which differs between users.
+pub(crate) fn computed_hash(sources: &Sources, span: Span, user: &str) -> Option<String> {
+    let rule = sources.mapped(span);
+    (rule.starts_with("#${") && rule.has(Provenance::Unknown)).then(|| format!("{user} {}", rule.as_str()))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::secrets::ImportedSecrets;
+use super::secrets::{ImportedSecrets, computed_hash};
 use super::{ConfigKind, ExistingServer, args_span, source_span};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{self, Directive, DirectiveFacts, RepeatBehavior, Target, Version};
@@ -113,14 +113,7 @@ impl ServerTables {
                 AclRule::AddPassword(password) => {
                     passwords.push(secrets.reference(&password.0, &password_variable(&name), span));
                 }
-                AclRule::AddHash(hash) => {
-                    let name = format!("{}_SHA256", password_variable(&name));
-                    let mut reference = secrets.reference(hash.0.as_bytes(), &name, span);
-                    if let RawValue::Table(table) = &mut reference.value {
-                        table.set("hashed", RawValue::Bool(true), span);
-                    }
-                    passwords.push(reference);
-                }
+                AclRule::AddHash(hash) => passwords.push(hash_reference(&hash.0, &name, span, secrets)),
                 rule => {
                     if matches!(rule, AclRule::ResetPass | AclRule::Reset | AclRule::NoPass) {
                         passwords.clear();
@@ -133,8 +126,13 @@ impl ServerTables {
                 }
             }
         }
-        // An invalid rule may be a password that is missing its `>`.
-        secrets.spans.extend(user.rules.errors.iter().map(|error| source_span(source, error.span)));
+        for span in user.rules.errors.iter().map(|error| source_span(source, error.span)) {
+            match secrets.sources().and_then(|sources| computed_hash(sources, span, &name)) {
+                Some(hash) => passwords.push(hash_reference(&hash, &name, span, secrets)),
+                // An invalid rule may be a password that is missing its `>`.
+                None => secrets.spans.push(span),
+            }
+        }
         let key = source_span(source, user.name.span);
         // Users are disabled unless they have the rule `on`.
         match enabled {
@@ -150,6 +148,15 @@ impl ServerTables {
         }
         self.users.set(&name, RawValue::Table(record), key);
     }
+}
+
+fn hash_reference(hash: &str, user: &str, span: Span, secrets: &mut ImportedSecrets) -> RawNode {
+    let mut reference =
+        secrets.reference(hash.as_bytes(), &format!("{}_SHA256", password_variable(user)), span);
+    if let RawValue::Table(table) = &mut reference.value {
+        table.set("hashed", RawValue::Bool(true), span);
+    }
+    reference
 }
 
 /// Converts all occurrences of a directive into one value. `None` if a line has the wrong number of arguments, or is an

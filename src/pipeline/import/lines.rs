@@ -37,7 +37,7 @@ pub enum LineOutcome {
     WrapperOnly,
     #[strum(to_string = "different in the spec")]
     Different,
-    #[strum(to_string = "left out: a spec cannot have it here")]
+    #[strum(to_string = "left out: the spec cannot express it")]
     Unsupported,
     #[strum(to_string = "left out: this version does not know it")]
     Unknown,

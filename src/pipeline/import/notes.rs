@@ -1,13 +1,15 @@
 //! What the user has to review before the imported spec is rolled out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::lines::{LineOutcome, LineReport};
 use super::rendered::Rendered;
 use crate::diagnostic::{Level, Redaction, Sources, Span, builtin};
-use crate::import::{ConfigKind, ImportedInstance, Stack};
+use crate::import::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
+use crate::model::{AnyNode, Setting};
 use crate::pipeline::Compiled;
+use crate::spec::SecretRef;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 #[strum(serialize_all = "lowercase")]
@@ -99,6 +101,27 @@ fn severity(level: Level) -> Severity {
     if level == Level::Error { Severity::Error } else { Severity::Warning }
 }
 
+/// Containers can fill a variable of the same name from different Secrets.
+pub(super) fn shared_variables(
+    nodes: &BTreeMap<usize, Rendered<'_>>,
+    secrets: &ImportedSecrets,
+) -> Vec<Note> {
+    let mut deployments: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for Rendered { node, .. } in
+        nodes.values().filter(|rendered| matches!(rendered.node, AnyNode::Server(..)))
+    {
+        if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
+            deployments.entry(name).or_default().insert(node.group_dir());
+        }
+    }
+    deployments
+        .retain(|name, sharing| sharing.len() > 1 && secrets.variables().all(|(known, _)| known != *name));
+    let note = |name| {
+        Note::warning(format!("several deployments use `{name}`: rename it where the passwords differ"))
+    };
+    deployments.into_keys().map(note).collect()
+}
+
 /// What comparing settings does not show about one server.
 pub(super) fn about_server(
     instance: &ImportedInstance<'_>,
@@ -128,6 +151,15 @@ pub(super) fn about_server(
         add(
             Severity::Warning,
             "set `data-dir` to what `CONFIG GET dir` shows, or the server starts without its data",
+        );
+    }
+    let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');
+    if instance.text_setting(&["requirepass"]).as_deref() == Some("")
+        && instance.config.get("requirepass").is_some_and(|password| is_expanded(password.span))
+    {
+        add(
+            Severity::Unknown,
+            "its password variable is empty here, so the spec has no login: add one if you set it",
         );
     }
     if instance.config.get("enable-sasl").is_some() {

@@ -1,18 +1,18 @@
 //! The settings and users of an existing server. They are read from its lines, and not from the tables that become the
 //! spec, so that a mistake in the conversion shows up as a difference.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::lines::LineOutcome;
 use super::snapshot::{Key, Snapshot, untyped};
 use crate::diagnostic::{Provenance, SourceId, Sources, Span};
 use crate::import::{
-    ConfigKind, ExistingServer, ImportedInstance, as_text, read_memcached_options, source_span,
+    ConfigKind, ExistingServer, ImportedInstance, as_text, computed_hash, read_memcached_options, source_span,
 };
 use crate::servers::catalog::memcached::{self, OptionValue};
 use crate::servers::catalog::sentinel::{self, SentinelRepeat, SentinelScope};
 use crate::servers::catalog::{self, Modules, RepeatBehavior, SettingOwner};
-use crate::servers::text::acl::{AclRule, AclUser, read_conf_user};
+use crate::servers::text::acl::{AclRule, AclUser, Sensitive, read_conf_user};
 use crate::servers::text::conf::{Arg, ConfDirective};
 use crate::servers::value::{HostnamePolicy, Value, combine_lines, validate_option, validate_sentinel};
 use crate::spec::raw::RawValue;
@@ -48,8 +48,14 @@ impl<'s> Original<'s> {
         }
         if let Some((source, file)) = &instance.files.acl_file {
             file.users().for_each(|(_, user)| original.add_user(*source, user));
-            let errors = file.errors().map(|error| source_span(*source, error.span));
+            // Errors in rules are reported for their user.
+            let mut errors: BTreeSet<Span> =
+                file.errors().map(|error| source_span(*source, error.span)).collect();
+            for error in file.users().flat_map(|(_, user)| &user.rules.errors) {
+                errors.remove(&source_span(*source, error.span));
+            }
             errors
+                .into_iter()
                 .filter(|span| !sources.line(*span).starts_with('#'))
                 .for_each(|span| original.reject(span));
         }
@@ -230,19 +236,30 @@ impl<'s> Original<'s> {
 
     fn add_user(&mut self, source: SourceId, user: &AclUser) {
         let (name, span) = (user.name.to_string_lossy().into_owned(), source_span(source, user.name.span));
-        let (key, rules, errors) = (Key::User(name.clone()), &user.rules.rules, &user.rules.errors);
-        let literals =
-            rules.iter().filter(|rule| !matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)));
-        let literals = literals.map(|rule| rule.span).chain(errors.iter().map(|error| error.span));
-        let literals: Vec<Span> = literals.map(|range| source_span(source, range)).chain([span]).collect();
+        let (key, mut literals, mut is_valid) = (Key::User(name.clone()), vec![span], true);
+        let mut rules = Vec::new();
+        for rule in &user.rules.rules {
+            if !matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)) {
+                literals.push(source_span(source, rule.span));
+            }
+            rules.push(rule.rule.clone());
+        }
+        for span in user.rules.errors.iter().map(|error| source_span(source, error.span)) {
+            if let Some(hash) = computed_hash(self.sources, span, &name) {
+                rules.push(AclRule::AddHash(Sensitive(hash)));
+            } else {
+                literals.push(span);
+                is_valid = false;
+            }
+        }
         let reason = match self.provenance(&literals) {
             Some(Provenance::Unknown) => Some(LineOutcome::Unreadable),
             Some(Provenance::Confidential) => Some(LineOutcome::Confidential),
-            _ => (!errors.is_empty()).then_some(LineOutcome::Rejected),
+            _ => (!is_valid).then_some(LineOutcome::Rejected),
         };
         self.withheld.extend(reason.map(|reason| (key.clone(), reason)));
         self.spans.entry(key).or_default().push(span);
-        self.snapshot.users.insert(name, rules.iter().map(|rule| rule.rule.clone()).collect());
+        self.snapshot.users.insert(name, rules);
     }
 }
 

@@ -130,5 +130,6 @@ fn printable_name(key: &Key) -> String {
     let text = key.to_string();
     let words = if matches!(key, Key::Setting(_)) { 1 } else { 2 };
     let name = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)).take(words);
-    name.collect::<Vec<_>>().join(" ")
+    let name = name.collect::<Vec<_>>().join(" ");
+    if name.is_empty() { HIDDEN_NAME.to_owned() } else { name }
 }
