@@ -54,12 +54,13 @@ impl ConfigKind {
         let is_named = |line: &str, name: &str| first_word(line).eq_ignore_ascii_case(name);
         let is_monitor =
             |line: &str| is_named(line, "sentinel") && line.split_whitespace().nth(1) == Some("monitor");
+        let suggests_sentinel = name.contains("sentinel") || lines().any(|line| line.trim() == "port 26379");
         let options = lines().filter(|line| is_sysconfig_line(line) || line.starts_with('-')).count();
         Some(if options > 0 && 2 * options >= lines().count() {
             ConfigKind::Memcached
         } else if !is_conf && lines().all(|line| is_named(line, "user")) || extension(path) == "acl" {
             ConfigKind::Acl
-        } else if lines().any(is_monitor) || name.contains("sentinel") && !lines().any(is_data_setting) {
+        } else if lines().any(is_monitor) || suggests_sentinel && !lines().any(is_data_setting) {
             ConfigKind::Sentinel
         } else {
             ConfigKind::Server
@@ -145,6 +146,7 @@ mod tests {
             ("-", "maxmemory 1gb", Some(ConfigKind::Server)),
             ("sentinel/redis.conf", "port 6379\n", Some(ConfigKind::Server)),
             ("security.conf", "user default off\n", Some(ConfigKind::Server)),
+            ("a.conf", "port 26379\n", Some(ConfigKind::Sentinel)),
             ("empty.conf", "", Some(ConfigKind::Server)),
             ("-", "port 26379\nsentinel monitor m 10.0.0.1 6379 2\n", Some(ConfigKind::Sentinel)),
             ("-", "user default off\nuser a on >b ~* +@all\n", Some(ConfigKind::Acl)),
