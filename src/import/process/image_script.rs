@@ -75,6 +75,7 @@ impl ScriptRun<'_, '_> {
                 self.process.env.set(name, MappedText::unknown(name, self.image.span), None)
             }
             ScriptAction::Require(name) => self.require(name),
+            ScriptAction::Unknown(reason) => self.add_unknown(self.image.span, reason.clone()),
             ScriptAction::Call(name) => self.run(image::script(name)),
         }
     }

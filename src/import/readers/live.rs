@@ -63,7 +63,7 @@ pub(crate) fn server_files_from_state(
     let mut loader = Loader::new(&no_files);
     loader.sources = std::mem::take(&mut stack.sources);
     let file = loader.add(Path::new(&address.to_string()), &text);
-    let mut files = ExistingServer::from_file(kind, &file, &mut loader);
+    let mut files = ExistingServer::from_report(kind, &file, &mut loader);
     stack.sources = loader.sources;
     let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
     files.unknowns.extend(refused_commands(state, files.declaration.span));

@@ -237,7 +237,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
             return self.server.unknowns.push(Unknown::new(
                 scope,
                 span,
-                "this argument is only known at run time",
+                "the file or options here are only known at run time",
             ));
         }
         self.server.unknowns.push(Unknown::new(scope, span, cannot_read(&file.written, &file.error)));

@@ -3,6 +3,8 @@
 mod argv;
 mod config;
 mod template;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -78,12 +80,24 @@ impl ExistingServer {
 
     /// The server that a configuration file describes.
     pub(super) fn from_file(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
+        // Servers resolve includes against their working directory. Assume that it is the file's directory.
+        let process = Process {
+            files: FileSystem::host(file.text.span().shrink_to_start()),
+            working_dir: file.dir().into(),
+            ..Process::default()
+        };
+        Self::from_file_in(kind, file, &process, loader)
+    }
+
+    /// The server that a running one reports. Its values are final, whatever they look like.
+    pub(super) fn from_report(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
+        Self::from_file_in(kind, file, &Process::default(), loader)
+    }
+
+    fn from_file_in(kind: ConfigKind, file: &InputFile, process: &Process, loader: &mut Loader<'_>) -> Self {
         let start = file.text.span().shrink_to_start();
         let mut server = Self::new(kind, &MappedText::derived(file.path.to_string_lossy(), start));
-        // Servers resolve includes against their working directory. Assume that it is the file's directory.
-        let process =
-            Process { files: FileSystem::host(start), working_dir: file.dir().into(), ..Process::default() };
-        let mut reader = ConfigReader::new(&mut server, &process, loader);
+        let mut reader = ConfigReader::new(&mut server, process, loader);
         reader.add_file(&file.path, &file.text);
         reader.finish();
         server
@@ -180,6 +194,11 @@ impl ExistingServer {
         let own_lines = self.order.len();
         self.add_config(text, Syntax::ServerFlags, &Process::default(), loader);
         self.order.rotate_left(own_lines);
+    }
+
+    /// Whether its container runs none of the engines that we know.
+    pub(crate) fn is_fork(&self) -> bool {
+        self.runtime.is_some() && self.engine.is_none() && self.order.is_empty()
     }
 
     pub(crate) fn address(&self) -> Option<&str> {

@@ -80,6 +80,12 @@ impl ServerRow {
     }
 
     fn existing(server: &CheckedServer, sources: &Sources) -> Self {
+        if server.is_fork {
+            return ServerRow {
+                coverage: Coverage::None,
+                ..Self::new(&server.name, server.name.span, sources)
+            };
+        }
         let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
             UnknownScope::AnySetting | UnknownScope::AnyLine => "settings",
             UnknownScope::Setting(name) => name,

@@ -17,7 +17,7 @@ use release::{Certainty, ReleaseChoice};
 use server::{ServerCheck, ServerResult};
 
 use super::Compiled;
-use crate::diagnostic::{Diagnostic, Sources, Spanned};
+use crate::diagnostic::{Diagnostic, Sources, Spanned, builtin};
 use crate::import::{ConfigKind, ExistingServer, Stack, Unknown};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -32,6 +32,8 @@ pub struct CheckedServer {
     pub release: Release,
     /// Whether neither the input nor `--version` states the release.
     pub is_release_assumed: bool,
+    /// Whether it runs a fork such as `KeyDB`. Nothing is checked then, and `release` means nothing.
+    pub is_fork: bool,
     pub unknowns: Vec<Unknown>,
 }
 
@@ -60,8 +62,13 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         all.password_spans.extend(&result.password_spans);
     }
     peers::check_together(stack, &checked, today, &mut all.diagnostics);
+    let missing_files = stack.diagnostics.iter().filter(|error| error.rule == builtin::MISSING_CONFIG_FILE);
+    let missing_files: Vec<_> = missing_files.filter_map(Diagnostic::span).collect();
     for (index, row) in rows(stack, &checked) {
-        all.diagnostics.extend(partial::diagnostic(&row).map(of_server(index)));
+        // A file that is known to be missing has its own error.
+        let mut unreported = row.clone();
+        unreported.unknowns.retain(|unknown| !missing_files.contains(&unknown.span));
+        all.diagnostics.extend(partial::diagnostic(&unreported).map(of_server(index)));
         all.servers.push(row);
     }
     super::locate::move_to_real_files(&mut all, stack);

@@ -51,6 +51,7 @@ impl ServerResult {
             kind: server.kind,
             copies: 1,
             release: self.choice.release,
+            is_fork: server.is_fork(),
             is_release_assumed: matches!(self.choice.certainty, Certainty::Assumed | Certainty::Unknown),
             unknowns: self.unknowns.clone(),
         }

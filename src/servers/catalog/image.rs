@@ -100,6 +100,8 @@ pub(crate) enum ScriptAction {
     Discover(String),
     /// Exits if a variable is empty.
     Require(String),
+    /// Changes settings in a way that is not described here, with the reason to show.
+    Unknown(String),
     Call(String),
 }
 

@@ -6,7 +6,7 @@ mod unit;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::diagnostic::{MappedText, Provenance};
+use crate::diagnostic::MappedText;
 use crate::import::loader::InputFile;
 use crate::import::process::{Environment, FileEntry, FileSystem, Process, shell};
 use crate::import::server::{exits_immediately, path_suffixes, server_binary};
@@ -64,7 +64,10 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         server.load(&call.process, loader);
         servers.push(server);
     }
-    if let (true, Some(Product::Engine(engine))) = (servers.is_empty(), Product::from_name(&unit.name)) {
+    if servers.is_empty()
+        && let Some(Product::Engine(engine)) = Product::from_name(&unit.name)
+        && (!trace.unfollowed.is_empty() || start.value.contains(engine.name()))
+    {
         let mut server = ExistingServer::unread(&name, Some(engine), unit.name.contains("sentinel"), loader);
         let fallback =
             Unknown::new(UnknownScope::AnySetting, start.span, "cannot follow this command to the server");
@@ -112,12 +115,17 @@ fn environment(unit: &Unit, unit_path: &Path, loader: &mut Loader<'_>) -> Enviro
     for file in unit.all("EnvironmentFile").into_iter().take(MAX_LOOKUPS) {
         let (path, kind) = (Path::new(file.value.trim_start_matches('-')), FileKind::Confidential);
         let path = find_in_repository(path, kind, unit_path, loader).unwrap_or_else(|| path.to_owned());
-        let Ok(loaded) = loader.load(&path, kind, file.span) else {
+        // This one is memcached's configuration file, so findings should point into it.
+        let config = path
+            .ends_with("sysconfig/memcached")
+            .then(|| loader.load(&path, FileKind::ServerConfig, file.span));
+        let Some(loaded) = config.and_then(Result::ok).or_else(|| loader.load(&path, kind, file.span).ok())
+        else {
             env.unread_source = Some(file.span);
             continue;
         };
         for entry in EnvFile::parse(loaded.text.as_str()).entries() {
-            let value = MappedText::new(entry.value.to_string_lossy(), file.span, Provenance::Confidential);
+            let value = loaded.text.slice(entry.value.span.range()).align(&entry.value.to_string_lossy());
             env.set(&entry.name.to_string_lossy(), value, None);
         }
     }
