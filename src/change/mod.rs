@@ -23,7 +23,7 @@ mod users;
 mod versions;
 
 pub(crate) use baseline::{AcceptedChange, Baseline};
-pub(crate) use diff::{Diff, DiffSummary, UpgradeDiagnostics};
+pub(crate) use diff::{Diff, DiffSummary, ImportedSide, UpgradeDiagnostics, diff_existing};
 pub use diff::{DiffSide, diff};
 pub use files::HostFileReader;
 pub(crate) use secrets::SecretCache;

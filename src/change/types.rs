@@ -35,6 +35,8 @@ pub enum Subject {
     Password(String),
     /// The default of a setting, which differs between versions.
     Default(String),
+    /// A part of the container or unit, such as its memory limit.
+    Runtime(&'static str),
     Data,
     /// A file that the server does not read itself.
     File(String),
@@ -59,6 +61,7 @@ impl Subject {
             | Subject::Cluster
             | Subject::Certificate
             | Subject::Files => None,
+            Subject::Runtime(name) => Some(name),
             Subject::Default(name)
             | Subject::File(name)
             | Subject::Password(name)
@@ -77,6 +80,7 @@ impl fmt::Display for Subject {
             Subject::Setting(name) if name == "*" => f.write_str("all settings"),
             Subject::User(name) if name == "*" => f.write_str("all users"),
             Subject::Setting(name) | Subject::File(name) => f.write_str(name),
+            Subject::Runtime(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
             Subject::Slots(slots) => write!(f, "slots {slots}"),
             Subject::UnknownNode(address) => write!(f, "node at {address}"),

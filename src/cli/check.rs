@@ -8,9 +8,9 @@ use super::output::Output;
 use crate::diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
 use crate::files::{ConfinedReader, Excludes, is_stdin};
 use crate::pipeline::Compiled;
-use crate::pipeline::check::{CheckOptions, CheckRun, check_inputs};
+use crate::pipeline::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
 use crate::pipeline::clock::today;
-use crate::pipeline::fix::{FixOutcome, FixedDiagnostics, apply_fixes};
+use crate::pipeline::fix::{FixOutcome, FixedDiagnostics};
 use crate::pipeline::input::{check_command, save_edits};
 use crate::report::ci::{self, CiFormat, Suite};
 use crate::report::inventory::Inventory;
@@ -84,7 +84,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         return Exit::Clean;
     }
     if args.fix && args.paths.iter().any(|path| is_stdin(path)) {
-        return output.usage_error("`--fix` cannot change standard input: pass the path of the spec");
+        return output.usage_error("`--fix` cannot change standard input: pass the path of the file");
     }
     let excludes = match Excludes::new(&args.exclude) {
         Ok(excludes) => excludes,
@@ -96,21 +96,17 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         if args.paths.is_empty() && args.argv.is_empty() { vec![".".into()] } else { args.paths.clone() };
     let policy = args.file_access.policy();
     let reader = ConfinedReader::for_inputs(&paths, policy);
-    let mut run = check_inputs(&reader, &paths, &options);
-    let mut fixed = Vec::new();
-    if args.fix {
-        run.filter_findings(&options);
-        match fix_and_save(&run.specs.specs, std::mem::take(&mut run.specs.compiled), &reader, output) {
-            Ok(outcome) => (run.specs.compiled, fixed) = (outcome.compiled, outcome.fixed),
-            Err(exit) => return exit,
-        }
+    let fixes = if args.fix { fix_inputs(&reader, &paths, &options) } else { FixOutcome::default() };
+    if let Err(exit) = save_fixes(&fixes, &reader, output) {
+        return exit;
     }
+    let mut run = check_inputs(&reader, &paths, &options);
     for command in &args.argv {
         run.stacks.push(("command line".into(), check_command(command, policy, args.release, today())));
     }
     run.filter_findings(&options);
     if run.errors.is_empty() || run.results().next().is_some() {
-        print_report(args, &run, &fixed, output);
+        print_report(args, &run, &fixes.fixed, output);
     }
     let errors = run.errors.iter().map(|error| output.usage_error(error));
     let results = run.results().map(|(_, compiled)| exit_code(compiled, args.deny.is_some()));
@@ -162,20 +158,14 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
     }
 }
 
-/// Applies fixes, writes the changed files, and then prints what was fixed.
-fn fix_and_save(
-    specs: &[PathBuf],
-    compiled: Vec<Compiled>,
-    reader: &ConfinedReader,
-    output: &mut Output,
-) -> Result<FixOutcome, Exit> {
-    let outcome = apply_fixes(specs, compiled, reader, today());
+/// Writes the changed files, and then prints what was fixed.
+fn save_fixes(outcome: &FixOutcome, reader: &ConfinedReader, output: &mut Output) -> Result<(), Exit> {
     save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
         let options = PrintOptions { color: false, redact: &fixed.secret_spans };
         output.eprint(report::human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
     }
-    Ok(outcome)
+    Ok(())
 }
 
 fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> CheckReport<'a> {

@@ -1,27 +1,31 @@
 //! `cachewright diff`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::change::{Diff, diff};
-use crate::files::ConfinedReader;
+use crate::change::{Diff, ImportedSide, diff};
 use crate::pipeline::clock::today;
-use crate::pipeline::compare::{CompareError, RenderedSpec};
-use crate::pipeline::{Compiled, compile};
+use crate::pipeline::compare::{CompareError, RenderedSpec, StackComparison};
+use crate::pipeline::input::Input;
 use crate::report;
 use crate::report::diff::{DiffFormat, DiffReport};
+use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
-    /// The spec that the servers run on: a file, or one in a git revision (`main:shop.toml`)
+    /// What the servers run on: a spec, redis.conf, Compose file or manifest, also in a git revision (`main:shop.toml`)
     #[arg(value_name = "OLD")]
     old: PathBuf,
 
-    /// The edited spec; `-` reads standard input
+    /// The edited file; `-` reads standard input
     #[arg(value_name = "NEW")]
     new: PathBuf,
+
+    /// The version of servers whose files do not state it, such as 7.2 or valkey-8.1
+    #[arg(long = "version", value_name = "VERSION")]
+    release: Option<Release>,
 
     #[command(flatten)]
     changes: ChangesArgs,
@@ -43,22 +47,36 @@ pub(super) struct ChangesArgs {
 }
 
 pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
-    let mut load = |path: &Path, render: fn(Compiled) -> Result<RenderedSpec, CompareError>| {
-        let (reader, name) = ConfinedReader::for_revision_or_path(path, args.file_access.policy())
-            .map_err(|error| output.usage_error(&error.to_string()))?;
-        render(compile(&name, &reader, today())).map_err(|error| {
-            let exit = print_error(error, output);
-            output.eprint(format!("cannot compare {}\n", path.display()));
-            exit
-        })
-    };
-    let old = load(&args.old, RenderedSpec::ignoring_rules);
-    match old.and_then(|old| Ok((old, load(&args.new, RenderedSpec::new)?))) {
-        Ok((old, new)) => {
-            print_diff(&diff(old.as_diff_side(), new.as_diff_side()), &new, &args.changes, output)
-        }
-        Err(exit) => exit,
+    try_run(args, output).unwrap_or_else(|error| print_error(error, output))
+}
+
+fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
+    let read = |path| Input::detect_in_revision(path, args.file_access.policy()).map_err(CompareError::Usage);
+    let (old, new) = (read(&args.old)?, read(&args.new)?);
+    if !old.is_spec() && !new.is_spec() {
+        let comparison = StackComparison::new(old.stack, new.stack, args.release, today())?;
+        return Ok(print_comparison(&comparison, &args.changes, output));
     }
+    if old.is_spec() != new.is_spec() {
+        let message = "only one of the inputs is a spec: convert the other with `cachewright import`";
+        return Err(CompareError::Usage(message.to_owned()));
+    }
+    let sides = (RenderedSpec::ignoring_rules(old.compile(today())), RenderedSpec::new(new.compile(today())));
+    let (error, path) = match sides {
+        (Ok(old), Ok(new)) => {
+            return Ok(print_diff(
+                &diff(old.as_diff_side(), new.as_diff_side()),
+                &new,
+                &args.changes,
+                output,
+            ));
+        }
+        (Err(error), _) => (error, &args.old),
+        (_, Err(error)) => (error, &args.new),
+    };
+    let exit = print_error(error, output);
+    output.eprint(format!("cannot compare {}\n", path.display()));
+    Ok(exit)
 }
 
 pub(super) fn print_diff(
@@ -67,14 +85,41 @@ pub(super) fn print_diff(
     args: &ChangesArgs,
     output: &mut Output,
 ) -> Exit {
-    let report = DiffReport { diff, model: &new.model, sources: &new.sources };
-    let text = report::diff::emit(&report, args.format, output.stdout_uses_color());
+    print_report(
+        &DiffReport { diff, model: &new.model, sources: &new.sources, default_span: new.model.span },
+        args,
+        output,
+    )
+}
+
+pub(super) fn print_comparison(
+    comparison: &StackComparison,
+    args: &ChangesArgs,
+    output: &mut Output,
+) -> Exit {
+    let ImportedSide { stack, model, .. } = &comparison.new;
+    let default_span = stack.servers[0].declaration.span;
+    print_report(
+        &DiffReport { diff: &comparison.diff(), model, sources: &stack.sources, default_span },
+        args,
+        output,
+    )
+}
+
+fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output) -> Exit {
+    let text = report::diff::emit(report, args.format, output.stdout_uses_color());
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
-    if diff.is_empty() || args.exit_zero { Exit::Clean } else { Exit::Findings }
+    if report.diff.summary().partly_compared > 0 {
+        Exit::Unchecked
+    } else if report.diff.is_empty() || args.exit_zero {
+        Exit::Clean
+    } else {
+        Exit::Findings
+    }
 }
 
 pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
@@ -82,6 +127,11 @@ pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
         CompareError::Usage(message) => output.usage_error(&message),
         CompareError::Render(compiled, errors) => {
             super::render::print_errors(&errors, &compiled, output).most_severe(Exit::Unchecked)
+        }
+        CompareError::DoesNotStart(checked) => {
+            output.print_diagnostics(&checked);
+            output.eprint("cannot plan the upgrade: the server does not start with this configuration on its current version\n");
+            Exit::Unchecked
         }
         CompareError::InvalidSpec(compiled) => {
             output.print_diagnostics(&compiled);

@@ -1,12 +1,12 @@
-//! `cachewright upgrade`: the diff between a spec and the same spec with another version. A configuration file is first
-//! converted to a spec, as `import` would do.
+//! `cachewright upgrade`: the diff between an input and the same input with another version.
 
 use std::path::PathBuf;
 
 use super::args::FileAccessArgs;
-use super::diff::{ChangesArgs, print_diff, print_error};
+use super::diff::{ChangesArgs, print_comparison, print_diff, print_error};
 use super::exit::Exit;
 use super::output::Output;
+use crate::change::Diff;
 use crate::files::is_stdin;
 use crate::pipeline::clock::today;
 use crate::pipeline::compare::{CompareError, UpgradeRequest};
@@ -15,11 +15,11 @@ use crate::servers::catalog::{Engine, Release, VersionRange};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct UpgradeArgs {
-    /// The spec, or the configuration file of a server (redis.conf); `-` reads standard input
+    /// A spec, redis.conf, Compose file or manifest; `-` reads standard input
     #[arg(value_name = "FILE")]
     spec: PathBuf,
 
-    /// The deployments to upgrade (`sessions`, `sentinels-main`). Default: all that have such a version
+    /// The deployments or servers to upgrade (`sessions`, `sentinels-main`). Default: all that have such a version
     #[arg(value_name = "DEPLOYMENT")]
     deployments: Vec<String>,
 
@@ -31,7 +31,8 @@ pub(super) struct UpgradeArgs {
     #[arg(long = "version", value_name = "VERSION", conflicts_with = "write")]
     release: Option<Release>,
 
-    /// Also edit the spec: the versions, and the settings that have another name or no longer exist
+    /// Also edit the spec: the versions, and the settings that have another name or no longer exist. In other files,
+    /// edit the image tags
     #[arg(long)]
     write: bool,
 
@@ -47,17 +48,22 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
 }
 
 fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError> {
-    let mut input = read_input(args).map_err(CompareError::Usage)?;
+    let input = read_input(args).map_err(CompareError::Usage)?;
     let request = UpgradeRequest { from: args.release, to: args.to, deployments: &args.deployments };
-    let mut preview = request.preview(&mut input, today())?;
-    let diagnostics = std::mem::take(&mut preview.diagnostics);
-    let mut diff = preview.diff(&input);
-    diff.diagnostics = diagnostics;
-    let exit = print_diff(&diff, &preview.new, &args.changes, output);
+    let (exit, edited_files) = if input.is_spec() {
+        let mut preview = request.preview(&input, today())?;
+        let diagnostics = std::mem::take(&mut preview.diagnostics);
+        let diff = Diff { diagnostics, ..preview.diff() };
+        (print_diff(&diff, &preview.new, &args.changes, output), Ok(preview.edited_files))
+    } else {
+        let comparison = request.preview_stack(&input.stack, today())?;
+        (print_comparison(&comparison, &args.changes, output), comparison.retagged_files())
+    };
     if args.write {
-        save_edits(&input.reader, &preview.edited_files).map_err(CompareError::Usage)?;
-        for file in preview.edited_files.values() {
-            let is_layer = file.name != args.spec.to_string_lossy();
+        let edited_files = edited_files.map_err(CompareError::Usage)?;
+        save_edits(&input.reader, &edited_files).map_err(CompareError::Usage)?;
+        for file in edited_files.values() {
+            let is_layer = input.is_spec() && file.name != args.spec.to_string_lossy();
             let reminder = if is_layer { "; check all other specs that extend it" } else { "" };
             output.eprint(format!("wrote {}{reminder}\n", file.name));
         }
@@ -71,15 +77,8 @@ fn read_input(args: &UpgradeArgs) -> Result<Input, String> {
         return Err("`--write` cannot change standard input: pass the path of the spec".to_owned());
     }
     let input = Input::detect(&args.spec, args.file_access.policy())?;
-    let is_spec = input.stack.servers.is_empty();
-    if is_spec && args.release.is_some() {
+    if input.is_spec() && args.release.is_some() {
         return Err("`--version` is for configuration files: a spec has its versions".to_owned());
-    }
-    if !is_spec && args.write {
-        return Err("`--write` only edits specs".to_owned());
-    }
-    if args.release.is_none() && input.stack.servers.iter().any(|server| server.release.is_none()) {
-        return Err("which version runs now? Add it, for example `--version 7.2`".to_owned());
     }
     Ok(input)
 }

@@ -286,7 +286,7 @@ impl Diagnostics {
     }
 
     /// All findings, in the order in which they were added or sorted.
-    pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> + Clone {
         self.list.iter()
     }
 

@@ -194,10 +194,6 @@ impl Sources {
         &self.sources[id.0 as usize]
     }
 
-    pub(crate) fn rename(&mut self, id: SourceId, name: String) {
-        Arc::make_mut(&mut self.sources[id.0 as usize]).name = name;
-    }
-
     /// The syntax of the file that contains `span`, or else of the first file.
     pub(crate) fn syntax(&self, span: Option<Span>) -> Syntax {
         self.sources

@@ -1,11 +1,12 @@
 //! The reader for inputs and for every file that they refer to, on disk or in a git revision.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
 
@@ -39,6 +40,7 @@ pub(crate) enum AccessPolicy<'a> {
 /// Reads regular files of limited size below its root directories, and nothing in `.git`.
 ///
 /// As a [`FileReader`] it accepts only the files of a spec; [`Self::server_config_reader`] is its counterpart for redis.conf.
+#[derive(Clone)]
 pub(crate) struct ConfinedReader {
     /// Where relative paths start.
     base_dir: PathBuf,
@@ -51,7 +53,8 @@ pub(crate) struct ConfinedReader {
     /// Standard input or a pipe, which can be read only once.
     piped_input: OnceLock<Vec<u8>>,
     /// Replaces the working tree, if the input is in a git revision.
-    revision: Option<GitTree>,
+    revision: Option<Arc<GitTree>>,
+    unsaved: BTreeMap<PathBuf, String>,
 }
 
 impl ConfinedReader {
@@ -64,6 +67,7 @@ impl ConfinedReader {
             direct_inputs: Vec::new(),
             piped_input: OnceLock::new(),
             revision: None,
+            unsaved: BTreeMap::new(),
         }
     }
 
@@ -109,7 +113,7 @@ impl ConfinedReader {
                 reader.base_dir.clone_from(&tree.root);
             }
         }
-        reader.revision = Some(tree);
+        reader.revision = Some(Arc::new(tree));
         Ok((reader, path.to_owned()))
     }
 
@@ -123,11 +127,9 @@ impl ConfinedReader {
         self.revision.is_none() && path != Path::new(STDIN_NAME) && path.is_dir()
     }
 
-    /// Serves a generated spec as if it came from standard input, and returns the name to read it by.
-    pub(crate) fn replace_input(&mut self, spec: String) -> PathBuf {
-        self.direct_inputs = vec!["-".into()];
-        self.piped_input = OnceLock::from(spec.into_bytes());
-        STDIN_NAME.into()
+    /// A reader that sees unsaved edits, given by canonical path.
+    pub(crate) fn with_unsaved(&self, unsaved: BTreeMap<PathBuf, String>) -> Self {
+        ConfinedReader { unsaved, ..self.clone() }
     }
 
     /// Reads an input that is not a spec: server configuration, a manifest or a systemd unit.
@@ -152,6 +154,9 @@ impl ConfinedReader {
     }
 
     fn read_resolved(&self, real_path: &Path) -> Result<Vec<u8>, FileError> {
+        if let Some(text) = self.unsaved.get(real_path) {
+            return Ok(text.clone().into_bytes());
+        }
         if let Some(tree) = self.revision_containing(real_path) {
             return tree.read(real_path);
         }
@@ -232,7 +237,7 @@ impl ConfinedReader {
     }
 
     fn revision_containing(&self, real_path: &Path) -> Option<&GitTree> {
-        self.revision.as_ref().filter(|tree| real_path.starts_with(&tree.root))
+        self.revision.as_deref().filter(|tree| real_path.starts_with(&tree.root))
     }
 
     fn root_containing(&self, real_path: &Path) -> Result<&PathBuf, FileError> {
@@ -289,7 +294,12 @@ impl RepositoryFiles for ServerConfigReader<'_> {
             FileKind::Manifest => expect_manifest(real_path, text),
             FileKind::Confidential => Ok(()),
         };
-        let text = self.reader.read_text(path, check_content).map_err(|error| match error {
+        let mut text = self.reader.read_text(path, check_content);
+        // Env files are rarely committed, so an old revision runs with today's.
+        if kind == FileKind::Confidential && self.reader.revision.is_some() && text.is_err() {
+            text = ConfinedReader { revision: None, ..self.reader.clone() }.read_text(path, check_content);
+        }
+        let text = text.map_err(|error| match error {
             _ if error.is_not_found() => ReadError::NotFound,
             FileError::UnexpectedContent(_) => ReadError::WrongKind(format!(
                 "{error}; if this one is safe to print, pass `--allow-path FILE`"

@@ -1,5 +1,5 @@
-//! Applies safe fixes to TOML layers, in memory. Every spec of the run is recompiled before a fix is kept, so that a
-//! shared layer stays valid for all of them. The caller reads and writes the files.
+//! Applies safe fixes in memory. Every input of the run is checked again before a fix is kept, so that a shared
+//! file stays valid for all of them. The caller reads and writes the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,6 +27,11 @@ pub(crate) struct FixOutcome {
 }
 
 impl FixOutcome {
+    /// A fix that hides a server from the readers also hides its findings.
+    fn server_count(&self) -> usize {
+        self.compiled.iter().map(|compiled| compiled.servers.len()).sum()
+    }
+
     fn diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
         self.compiled.iter().flat_map(|compiled| compiled.diagnostics.iter())
     }
@@ -63,7 +68,32 @@ pub(crate) fn apply_fixes(
     files: &dyn CanonicalReader,
     today: Date,
 ) -> FixOutcome {
-    Fixer { specs, files, today }.fix_all(FixOutcome { compiled, ..FixOutcome::default() }, BTreeSet::new())
+    apply_fixes_with(specs, compiled, files, &|texts| compile_edited(specs, files, texts, today))
+}
+
+/// Checks the inputs with these edits, which are given by canonical path.
+type Recheck<'a> = dyn Fn(&BTreeMap<PathBuf, EditedFile>) -> Vec<Compiled> + 'a;
+
+/// Like [`apply_fixes`], for inputs of any kind.
+pub(super) fn apply_fixes_with(
+    specs: &[PathBuf],
+    compiled: Vec<Compiled>,
+    files: &dyn CanonicalReader,
+    recheck: &Recheck<'_>,
+) -> FixOutcome {
+    Fixer { specs, files, recheck }.fix_all(FixOutcome { compiled, ..FixOutcome::default() }, BTreeSet::new())
+}
+
+fn compile_edited(
+    specs: &[PathBuf],
+    files: &dyn CanonicalReader,
+    texts: &BTreeMap<PathBuf, EditedFile>,
+    today: Date,
+) -> Vec<Compiled> {
+    let mut compiled: Vec<_> =
+        specs.iter().map(|path| compile(path, &Overlay { files, texts }, today)).collect();
+    compiled.iter_mut().for_each(Compiled::check_custom_templates);
+    compiled
 }
 
 #[derive(Debug)]
@@ -84,7 +114,8 @@ pub(crate) fn edit_and_fix(
     files: &dyn CanonicalReader,
     today: Date,
 ) -> Option<EditedSpec> {
-    let fixer = Fixer { specs: &[spec.to_owned()], files, today };
+    let specs = &[spec.to_owned()];
+    let fixer = Fixer { specs, files, recheck: &|texts| compile_edited(specs, files, texts, today) };
     let patches: Vec<Patch> =
         edits.iter().map(|edit| fixer.patch_for(edit, &compiled)).collect::<Option<_>>()?;
     let mut old = FixOutcome { compiled: vec![compiled], ..FixOutcome::default() };
@@ -158,7 +189,7 @@ struct PendingFix {
 struct Fixer<'a> {
     specs: &'a [PathBuf],
     files: &'a dyn CanonicalReader,
-    today: Date,
+    recheck: &'a Recheck<'a>,
 }
 
 impl Fixer<'_> {
@@ -192,14 +223,16 @@ impl Fixer<'_> {
         let mut batch = pending;
         while !batch.is_empty() {
             let next = self.apply(current, batch.iter().flat_map(|fix| &fix.patches));
-            if has_no_side_effects(current, &next, batch) {
+            if next.server_count() == current.server_count() && has_no_side_effects(current, &next, batch) {
                 return Some((batch, next));
             }
             batch = &batch[..batch.len() / 2];
         }
         for fix in pending {
             let next = self.apply(current, &fix.patches);
-            if problem_counts(&next) < problem_counts(current) {
+            if next.server_count() == current.server_count()
+                && problem_counts(&next) < problem_counts(current)
+            {
                 return Some((std::slice::from_ref(fix), next));
             }
             skipped.insert(diagnostic_key(&fix.diagnostics[0]));
@@ -224,6 +257,15 @@ impl Fixer<'_> {
                 };
                 let patches = fix.edits.iter().map(|edit| self.safe_patch_for(edit, compiled, &secrets));
                 let Some(patches) = patches.collect::<Option<Vec<_>>>() else { continue };
+                // Another stack that reads the file may need the line.
+                let is_shared = |patch: &Patch| {
+                    current.compiled.iter().filter(|other| self.reads(other, &patch.file)).count() > 1
+                };
+                if !compiled.servers.is_empty()
+                    && patches.iter().any(|patch| patch.text.is_empty() && is_shared(patch))
+                {
+                    continue;
+                }
                 let overlaps = |other: &Patch| patches.iter().any(|patch| patch.touches(other));
                 match pending.iter_mut().find(|other| other.patches.iter().any(overlaps)) {
                     Some(same) if same.patches == patches => same.diagnostics.push(diagnostic.clone()),
@@ -239,6 +281,10 @@ impl Fixer<'_> {
         pending
     }
 
+    fn reads(&self, compiled: &Compiled, file: &Path) -> bool {
+        compiled.sources.iter().any(|source| self.files.canonical_path(Path::new(&source.name)) == file)
+    }
+
     fn patch_for(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
         let change = edits::resolve(edit, &compiled.sources)?;
         let file = self.files.canonical_path(Path::new(&compiled.sources.get(change.source).name));
@@ -247,17 +293,17 @@ impl Fixer<'_> {
 
     fn safe_patch_for(&self, edit: &Edit, compiled: &Compiled, secrets: &[Span]) -> Option<Patch> {
         let (id, patch) = (edit.span().source, self.patch_for(edit, compiled)?);
-        let is_toml = !is_json(compiled.sources.get(id)) && !is_template(compiled, id);
+        let is_editable = !is_json(compiled.sources.get(id)) && !is_template(compiled, id);
         let mut secrets = secrets.iter().filter(|secret| secret.source == id).map(|secret| secret.range());
         let touches_secret =
             secrets.any(|secret| patch.range.start < secret.end && secret.start < patch.range.end);
         // A spec outside this run may need what would be removed from a shared layer.
         let removes_from_layer = matches!(edit, Edit::Remove { .. })
             && self.specs.iter().all(|spec| self.files.canonical_path(spec) != patch.file);
-        (is_toml && !touches_secret && !removes_from_layer).then_some(patch)
+        (is_editable && !touches_secret && !removes_from_layer).then_some(patch)
     }
 
-    /// Patches a copy of the files and recompiles every spec.
+    /// Patches a copy of the files and checks every input again.
     fn apply<'p>(&self, current: &FixOutcome, patches: impl IntoIterator<Item = &'p Patch>) -> FixOutcome {
         let mut patches: Vec<&Patch> = patches.into_iter().collect();
         patches.sort_by_key(|patch| (&patch.file, patch.range.start, patch.range.end));
@@ -265,9 +311,9 @@ impl Fixer<'_> {
         for patches in patches.chunk_by(|a, b| a.file == b.file) {
             let file = &patches[0].file;
             let mut sources = current.compiled.iter().flat_map(|compiled| compiled.sources.iter());
-            let Some(source) =
-                sources.find(|source| self.files.canonical_path(Path::new(&source.name)) == *file)
-            else {
+            let Some(source) = sources.find(|source| {
+                !source.is_mapped() && self.files.canonical_path(Path::new(&source.name)) == *file
+            }) else {
                 continue;
             };
             let (mut new, mut copied) = (String::new(), 0);
@@ -280,11 +326,7 @@ impl Fixer<'_> {
             let old = texts.remove(file).map_or_else(|| source.text.clone(), |text| text.old);
             texts.insert(file.clone(), EditedFile { name: source.name.clone(), old, new });
         }
-        let overlay = Overlay { files: self.files, texts: &texts };
-        let mut compiled: Vec<_> =
-            self.specs.iter().map(|path| compile(path, &overlay, self.today)).collect();
-        compiled.iter_mut().for_each(Compiled::check_custom_templates);
-        FixOutcome { compiled, fixed: Vec::new(), files: texts }
+        FixOutcome { compiled: (self.recheck)(&texts), fixed: Vec::new(), files: texts }
     }
 }
 

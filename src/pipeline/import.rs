@@ -18,7 +18,7 @@ mod verify;
 pub(crate) use lines::LineReport;
 pub use notes::{Note, Severity};
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::existing::{check_config_files, stated_release};
@@ -43,6 +43,9 @@ pub struct ImportedSpec {
     pub lines: Vec<LineReport>,
     /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
     pub notes: Vec<Note>,
+    pub(super) compiled: Compiled,
+    /// The index of each server in the stack, by the name of its node.
+    pub(super) nodes: BTreeMap<String, usize>,
 }
 
 impl ImportedSpec {
@@ -62,9 +65,20 @@ pub fn import(
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, String> {
+    import_with_secrets(name, stack, ImportedSecrets::default(), release, today)
+}
+
+/// Passwords that are already in `secrets` keep their references, and other passwords get different ones.
+pub(super) fn import_with_secrets(
+    name: &str,
+    stack: &Stack,
+    secrets: ImportedSecrets,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, String> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
     let (servers, stack_indexes) = scale::expand(stack, &mut notes);
-    let mut secrets = ImportedSecrets::new(sources);
+    let mut secrets = secrets.for_sources(sources);
     let (mut instances, mut originals) = (Vec::new(), Vec::new());
     for server in &servers {
         let mut instance =
@@ -112,7 +126,9 @@ pub fn import(
     notes.retain(|note| seen.insert(note.clone()));
     notes.sort_by_key(|note| note.severity);
     let text = notes.iter().map(|note| format!("# {note}\n")).chain([body]).collect();
-    Ok(ImportedSpec { text, secrets, lines, notes })
+    let nodes =
+        nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
+    Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes })
 }
 
 fn target(

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use super::discover::{Discovery, discover};
 use super::existing::check_stack;
 use super::fix::{self, EditedFile};
-use super::import::import;
 use super::{Compiled, compile, compile_modified};
 use crate::diagnostic::Edit;
 use crate::files::{self, AccessPolicy, ConfinedReader, Excludes};
@@ -34,12 +33,27 @@ impl Input {
 
     /// Reads an input of any kind.
     pub(crate) fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
-        let mut input = Input::spec(path, policy);
-        let found = discover(&input.reader, &[path.to_owned()], &Excludes::default());
+        Input::spec(path, policy).with_servers()
+    }
+
+    /// Like [`Self::detect`], but `path` may also be `REVISION:PATH`.
+    pub(crate) fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
+        let (reader, name) =
+            ConfinedReader::for_revision_or_path(path, policy).map_err(|error| error.to_string())?;
+        Input { name, reader, stack: Stack::default() }.with_servers()
+    }
+
+    fn with_servers(mut self) -> Result<Self, String> {
+        let paths = [self.name.clone()];
+        let found = discover(&self.reader, &paths, &Excludes::default());
         if found.named_specs.is_empty() {
-            input.stack = merge_stacks(found, &input.reader, &[path.to_owned()])?;
+            self.stack = merge_stacks(found, &self.reader, &paths)?;
         }
-        Ok(input)
+        Ok(self)
+    }
+
+    pub(crate) fn is_spec(&self) -> bool {
+        self.stack.servers.is_empty()
     }
 
     pub(crate) fn compile(&self, today: Date) -> Compiled {
@@ -53,14 +67,6 @@ impl Input {
                 repin(&mut cluster.value);
             }
         })
-    }
-
-    /// Imports a spec from the servers, for [`Self::compile`] and [`Self::edit`] to use.
-    pub(super) fn import_servers(&mut self, release: Option<Release>, today: Date) -> Result<(), String> {
-        let name = self.name.file_stem().unwrap_or_default().to_string_lossy();
-        let imported = import(&name, &self.stack, release, today)?;
-        self.name = self.reader.replace_input(imported.text);
-        Ok(())
     }
 
     /// Edits the compiled spec in memory.

@@ -2,31 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
-use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, quoted_list};
-use crate::import::{ConfigKind, ExistingServer};
-use crate::model::{AnyNode, Model, SentinelSet, Topology};
+use crate::change::UpgradeDiagnostics;
+use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, quoted_list};
+use crate::model::{Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::fix::{FixOutcome, diagnostic_key, is_template};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported_minors};
 use crate::spec::parse::{is_json, root_key_occurrences};
-
-/// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
-const LAYOUT_DIRECTIVES: [&str; 13] = [
-    "port",
-    "bind",
-    "dir",
-    "replicaof",
-    "slaveof",
-    "cluster-enabled",
-    "replica-announce-ip",
-    "slave-announce-ip",
-    "replica-announce-port",
-    "slave-announce-port",
-    "cluster-announce-ip",
-    "include",
-    "aclfile",
-];
 
 /// A deployment or a sentinel set.
 struct VersionedGroup<'m> {
@@ -77,7 +59,7 @@ pub(crate) fn upgrade_edits(
     }
     let mut selected: Vec<_> =
         all.iter().filter(|group| names.is_empty() || names.contains(&group.name)).collect();
-    let engine = target_engine(to, versions, &selected)?;
+    let engine = target_engine(to, versions, &selected.iter().map(|group| group.engine).collect())?;
     selected.retain(|group| match engine {
         Some(engine) => (group.engine == Engine::Memcached) == (engine == Engine::Memcached),
         None => is_known_version(group.engine, versions),
@@ -179,49 +161,23 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Upgrad
     batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
 }
 
-/// Drops the changes to what `import` added around the files (directories, placeholder servers), and converts advice to
-/// redis.conf syntax.
-pub(crate) fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ExistingServer]) {
-    let has_kind = |kind: ConfigKind| files.iter().any(|files| files.kind == kind);
-    let (has_servers, only_users) =
-        (!has_kind(ConfigKind::Sentinel) || has_kind(ConfigKind::Server), !has_kind(ConfigKind::Server));
-    diff.nodes.retain(|node| has_servers || !matches!(node.node, AnyNode::Server(..)));
-    for node in &mut diff.nodes {
-        let is_kept = |change: &Change| match &change.subject {
-            Subject::Setting(name) => !LAYOUT_DIRECTIVES.contains(&name.as_str()),
-            Subject::User(_) => true,
-            _ => !(only_users && matches!(node.node, AnyNode::Server(..))),
-        };
-        node.changes.retain(is_kept);
-        for change in &mut node.changes {
-            // The span points into the generated spec, not into the user's file.
-            change.span = None;
-            if let Some(Action::Edit(_, syntax)) = &mut change.action {
-                *syntax = Syntax::RedisConf;
-            }
-        }
-    }
-    diff.nodes.retain(|node| !node.changes.is_empty());
-}
-
-fn is_known_version(engine: Engine, versions: VersionRange) -> bool {
+pub(super) fn is_known_version(engine: Engine, versions: VersionRange) -> bool {
     supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first))
 }
 
 /// The engine to change to; `None` if all keep theirs.
-fn target_engine(
+pub(super) fn target_engine(
     to: Option<Engine>,
     versions: VersionRange,
-    selected: &[&VersionedGroup<'_>],
+    engines: &BTreeSet<Engine>,
 ) -> Result<Option<Engine>, String> {
-    if to.is_some() || selected.iter().any(|group| is_known_version(group.engine, versions)) {
+    if to.is_some() || engines.iter().any(|engine| is_known_version(*engine, versions)) {
         return Ok(to);
     }
     if let Some(other) = Engine::ALL.into_iter().find(|engine| is_known_version(*engine, versions)) {
         return Err(format!("{versions} is a version of {}: write `--to {other}-{versions}`", other.title()));
     }
     // The version is newer than the catalog, which `check` will report.
-    let engines: BTreeSet<Engine> = selected.iter().map(|group| group.engine).collect();
     match engines.first() {
         Some(engine) if engines.len() == 1 => Ok(Some(*engine)),
         _ => Err(format!("say which product you mean: `--to redis-{versions}`")),

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use super::ci::CiFormat;
 use super::messages::{self, Message};
 use crate::change::{Action, Change, ComparedValue, Diff, DiffSummary, Subject, UpgradeDiagnostics};
-use crate::diagnostic::{Owner, Sources, pluralize};
+use crate::diagnostic::{Owner, Sources, Span, pluralize};
 use crate::model::{Model, SentinelSet};
 
 use super::grouping::{node_indexes_by_deployment, shared_changes};
@@ -39,6 +39,8 @@ pub struct DiffReport<'a> {
     /// The new spec.
     pub model: &'a Model,
     pub sources: &'a Sources,
+    /// The location of changes that have none of their own.
+    pub default_span: Span,
 }
 
 pub(crate) fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
@@ -61,7 +63,7 @@ struct ChangeGroup<'a> {
     changes: Vec<&'a Change>,
 }
 
-/// A diagnostic that `check` reports only after an upgrade.
+/// A diagnostic that `check` reports only after the change.
 struct UpgradeMessage {
     message: Message,
     is_fixed: bool,
@@ -161,6 +163,7 @@ fn describe_value_change(change: &Change) -> String {
         (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
         (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
+        (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         (Subject::Data, ..)
         | (Subject::File(_) | Subject::User(_), ComparedValue::Unknown, _)
         | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
@@ -217,6 +220,7 @@ fn acl_rule_changes(old: &str, new: &str) -> String {
 fn summary(summary: DiffSummary) -> String {
     let DiffSummary {
         errors,
+        partly_compared,
         changed_at_runtime: live,
         files_only: files,
         restarted,
@@ -234,6 +238,7 @@ fn summary(summary: DiffSummary) -> String {
         (added, pluralize(added, "new node")),
         (removed, format!("{} removed", pluralize(removed, "node"))),
         (slots, format!("{} move", pluralize(slots, "slot"))),
+        (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
     ];
     let parts: Vec<String> =
         parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();

@@ -266,6 +266,9 @@ impl<'a> DiagnosticPrinter<'a> {
 fn is_in_help(edit: &Edit, diagnostic: &Diagnostic) -> bool {
     match edit {
         _ if diagnostic.help.iter().any(|help| help.suggestion.is_some()) => true,
+        Edit::Replace { text, .. } if text.is_empty() && diagnostic.server.is_some() => {
+            !diagnostic.help.is_empty()
+        }
         Edit::Replace { text, .. } => {
             let adds_bracket = matches!(text.as_str(), "[" | "]") && !diagnostic.help.is_empty();
             let word = format!("`{}`", text.trim().trim_matches('"'));

@@ -7,10 +7,12 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod cases;
 mod catalog_cli;
 mod check_formats;
 mod cli;
 mod corpus;
+mod edit_existing;
 mod examples;
 mod fix;
 mod generated_cli;

@@ -1,14 +1,17 @@
 //! What an edit of the spec changes on the servers. It assumes that they match the old spec, and compares them with the new
 //! one as `drift` does. The rest follows from the two specs and from their rendered files.
 
+mod existing;
 mod files;
 mod groups;
 mod hidden;
 mod nodes;
 mod upgrade;
 
+pub(crate) use existing::{ImportedSide, diff_existing};
+
 use crate::check::Checked;
-use crate::diagnostic::{Diagnostics, Level, Sources, Span};
+use crate::diagnostic::{Diagnostics, Level, Sources, Span, builtin};
 use crate::live::NodeState;
 use crate::model::{AnyNode, Model, SettingValue};
 use crate::render::{Artifact, Secret, SecretSource};
@@ -35,7 +38,7 @@ pub struct Diff<'m> {
     pub nodes: Vec<NodeDiff<'m>>,
     /// What changes for a deployment as a whole.
     pub deployments: Vec<(String, Change)>,
-    /// Set only by `upgrade`.
+    /// Empty in a diff of two specs.
     pub diagnostics: Vec<UpgradeDiagnostics>,
 }
 
@@ -62,6 +65,8 @@ pub struct NodeDiff<'m> {
 pub struct DiffSummary {
     /// Errors that `check` finds only in the new spec.
     pub errors: usize,
+    /// Servers and files that could not be read in full, and may change in other ways.
+    pub partly_compared: usize,
     /// Nodes that only need commands.
     pub changed_at_runtime: usize,
     /// Nodes that only get new files, and keep running as they are.
@@ -102,6 +107,8 @@ impl Diff<'_> {
             *count += 1;
         }
         let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        summary.partly_compared =
+            diagnostics.clone().filter(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED).count();
         summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
         let slots = self.deployments.iter().filter_map(|(_, change)| match &change.subject {
             Subject::Slots(count) => count.parse::<usize>().ok(),
@@ -114,6 +121,13 @@ impl Diff<'_> {
 
 /// Compares two specs.
 pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
+    diff_with(old, new, &|_, _, _| ())
+}
+
+/// Gets an old node, the new one, and their changes before they are ordered.
+type AdjustChanges<'a, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>, &mut Vec<Change>) + 'a;
+
+fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_, 'm>) -> Diff<'m> {
     let secrets = SecretCache::new(&NamesAsSecrets);
     let pairs = nodes::NodePairs::new(old.model, new.model);
     let states = pairs
@@ -161,6 +175,7 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
             target(new_node),
             &mut changes,
         );
+        adjust(old_node, new_node, &mut changes);
         plan::order(&mut changes, new_node, state);
         if !changes.is_empty() {
             diff.nodes.push(NodeDiff { node: *new_node, changes });

@@ -40,8 +40,8 @@ impl fmt::Debug for ImportedSecrets {
 }
 
 impl ImportedSecrets {
-    pub(crate) fn new(sources: &Sources) -> Self {
-        ImportedSecrets { sources: Some(sources.clone()), ..Self::default() }
+    pub(crate) fn for_sources(self, sources: &Sources) -> Self {
+        ImportedSecrets { sources: Some(sources.clone()), spans: Vec::new(), ..self }
     }
 
     /// Sets the server that the following passwords belong to.

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 pub(crate) use self::inventory::{Coverage, ServerRow};
 use super::discover::{UnreadFile, discover};
 use super::existing::check_stack;
+use super::fix::{FixOutcome, apply_fixes, apply_fixes_with};
 use super::layers::{SplitInputs, split_layers};
 use super::{Compiled, compile, silence};
 use crate::diagnostic::{Diagnostic, Rule, builtin};
@@ -73,6 +74,31 @@ pub(crate) fn check_inputs(
         skipped: found.skipped,
         errors: found.errors,
     }
+}
+
+/// Applies the safe fixes of all findings that are not silenced, in memory.
+pub(crate) fn fix_inputs(
+    reader: &ConfinedReader,
+    paths: &[PathBuf],
+    options: &CheckOptions<'_>,
+) -> FixOutcome {
+    let check = |reader: &ConfinedReader| {
+        let mut run = check_inputs(reader, paths, options);
+        run.filter_findings(options);
+        (run.specs, run.stacks.into_iter().map(|(_, compiled)| compiled).collect::<Vec<_>>())
+    };
+    let (specs, stacks) = check(reader);
+    let mut outcome = apply_fixes(&specs.specs, specs.compiled, reader, options.today);
+    let in_stacks = apply_fixes_with(&[], stacks, reader, &|edited| {
+        check(
+            &reader
+                .with_unsaved(edited.iter().map(|(path, file)| (path.clone(), file.new.clone())).collect()),
+        )
+        .1
+    });
+    outcome.fixed.extend(in_stacks.fixed);
+    outcome.files.extend(in_stacks.files);
+    outcome
 }
 
 fn report_unread(file: &UnreadFile, reader: &ConfinedReader) -> Compiled {

@@ -53,7 +53,7 @@ pub enum LineOutcome {
 
 impl LineOutcome {
     /// `None` if the spec and the input agree.
-    pub(super) const fn severity(self) -> Option<Severity> {
+    pub(crate) const fn severity(self) -> Option<Severity> {
         match self {
             Self::Used
             | Self::Secret

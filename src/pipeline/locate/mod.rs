@@ -2,11 +2,13 @@
 //! be printed.
 
 mod confidential;
+mod fixes;
 mod notation;
 pub(super) mod passwords;
 
 use confidential::ConfidentialValues;
 
+use super::existing::CheckedServer;
 use super::silence::{has_ignore_comment, silence};
 use super::{Compiled, merge_duplicates};
 use crate::diagnostic::{Diagnostic, Location, Sources, Span};
@@ -23,6 +25,10 @@ pub(super) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
             diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
         }
         confidential.remove_from(diagnostic, server, sources);
+        let is_assumed = |row: &CheckedServer| {
+            row.is_release_assumed && server.is_none_or(|server| server.declaration.span == row.name.span)
+        };
+        fixes::translate(diagnostic, stack, checked.servers.iter().any(is_assumed));
         resolve_spans(diagnostic, sources);
         true
     });

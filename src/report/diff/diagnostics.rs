@@ -47,6 +47,6 @@ fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change:
     let title = format!("{}: {}", change.subject, details.join("; "));
     let title = if nodes.is_empty() { format!("{deployment}: {title}") } else { title };
     let diagnostic =
-        Diagnostic::new(rule, change.span.unwrap_or(report.model.span), title).on_nodes(nodes.to_vec());
+        Diagnostic::new(rule, change.span.unwrap_or(report.default_span), title).on_nodes(nodes.to_vec());
     risk(change).into_iter().chain(change.note.as_deref()).fold(diagnostic, Diagnostic::note)
 }

@@ -79,7 +79,16 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
     });
     let [old, new] = specs.each_ref().map(|(_, model, files)| DiffSide { model, files });
     let diff = diff(old, new);
-    emit(&DiffReport { diff: &diff, model: &specs[1].1, sources: &specs[1].0.sources }, format, false)
+    emit(
+        &DiffReport {
+            diff: &diff,
+            model: &specs[1].1,
+            sources: &specs[1].0.sources,
+            default_span: specs[1].1.span,
+        },
+        format,
+        false,
+    )
 }
 
 fn edited() -> String {

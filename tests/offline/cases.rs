@@ -1,0 +1,100 @@
+//! Runs the cases in `tests/data/cases`: small inputs after public bug reports. The README there describes `case.toml`.
+
+use std::fs;
+use std::path::Path;
+
+use serde::Deserialize;
+
+use crate::support::cli::{Run, run_in};
+use crate::support::files::{repo_path, tree, write};
+
+#[derive(Deserialize)]
+struct Case {
+    run: Vec<Expectation>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct Expectation {
+    args: String,
+    exit: i32,
+    findings: Option<Vec<String>>,
+    #[serde(default)]
+    prints: Vec<String>,
+    #[serde(default)]
+    never_prints: Vec<String>,
+}
+
+impl Expectation {
+    fn run(&self, dir: &Path, more_args: &str) -> Run {
+        run_in(dir, &self.args.split(' ').chain(more_args.split_whitespace()).collect::<Vec<_>>())
+    }
+
+    /// Each as `RULE FILE:LINE`.
+    fn actual_findings(&self, dir: &Path) -> Vec<String> {
+        let report: serde_json::Value = serde_json::from_str(&self.run(dir, "--format json").out).unwrap();
+        let describe = |finding: &serde_json::Value| {
+            format!("{} {}:{}", finding["rule"], finding["file"], finding["line"]).replace('"', "")
+        };
+        report["findings"].as_array().unwrap().iter().map(describe).collect()
+    }
+
+    fn mismatches(&self, dir: &Path) -> Vec<String> {
+        let run = self.run(dir, "");
+        let output = run.combined_output();
+        let missing =
+            self.prints.iter().filter(|text| !output.contains(*text)).map(|text| format!("lacks `{text}`"));
+        let unwanted = self
+            .never_prints
+            .iter()
+            .filter(|text| output.contains(*text))
+            .map(|text| format!("prints `{text}`"));
+        let mut mismatches: Vec<String> = missing.chain(unwanted).collect();
+        if run.code != Some(self.exit) {
+            mismatches.push(format!("exits with {:?}", run.code));
+        }
+        if let Some(expected) = &self.findings {
+            let actual = self.actual_findings(dir);
+            if actual.len() != expected.len() || expected.iter().any(|finding| !actual.contains(finding)) {
+                mismatches.push(format!("finds {actual:?}"));
+            }
+        }
+        mismatches
+    }
+
+    /// Whether the first expected finding, or else the first expected text, is gone.
+    fn is_fixed_in(&self, dir: &Path) -> bool {
+        let rule = self.findings.iter().flatten().find_map(|finding| finding.split_once(' '));
+        let symptom = rule.map_or_else(|| self.prints[0].clone(), |(rule, _)| format!("[{rule}]"));
+        let run = self.run(dir, "");
+        run.code != Some(2) && run.err.is_empty() && !run.out.contains(&symptom)
+    }
+}
+
+/// A copy without the corrected twin, which commands may write to.
+fn scratch_copy(dir: &Path) -> tempfile::TempDir {
+    let copy = tempfile::tempdir().unwrap();
+    for (path, bytes) in tree(dir).into_iter().filter(|(path, _)| !path.starts_with("fixed")) {
+        write(&copy.path().join(path), &bytes, 0o644);
+    }
+    copy
+}
+
+#[test]
+fn each_case_has_its_answer_and_its_twin_does_not() {
+    let entries = fs::read_dir(repo_path("tests/data/cases")).unwrap();
+    let mut failures = Vec::new();
+    for dir in entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()) {
+        let case: Case = toml::from_str(&fs::read_to_string(dir.join("case.toml")).unwrap()).unwrap();
+        let (name, copy, twin) = (dir.file_name().unwrap().display(), scratch_copy(&dir), dir.join("fixed"));
+        for expected in &case.run {
+            let mismatches = expected.mismatches(copy.path());
+            failures
+                .extend(mismatches.iter().map(|mismatch| format!("{name}: `{}` {mismatch}", expected.args)));
+        }
+        if twin.exists() && !case.run[0].is_fixed_in(scratch_copy(&twin).path()) {
+            failures.push(format!("{name}: the corrected twin fails too"));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
