@@ -12,7 +12,9 @@ impl ExistingServer {
     /// Every reason why it can only be partly checked: what its reader could not follow, and unknown values.
     pub(crate) fn all_unknowns(&self, sources: &Sources) -> Vec<Unknown> {
         // Each pod or host has its own value for these, and no rule depends on it.
-        let is_identity = |name: &str| name.contains("announce-") || name == "sentinel myid";
+        let is_identity = |name: &str| {
+            name.contains("announce-") || name.starts_with("sentinel known-") || name == "sentinel myid"
+        };
         let is_worth_reporting = |value: &Unknown| {
             !matches!(&value.scope, UnknownScope::Setting(name) if is_identity(name))
                 && !self.unknowns.iter().any(|other| other.scope == value.scope || other.span == value.span)

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin, quoted_list};
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
+use crate::model::peers::{Network, Peer};
 use crate::model::{HostId, Memcached, Model, Node, NodeGroup};
 
 rule!(builtin::PORT_CLASH);
@@ -135,7 +136,10 @@ fn diagnostic(
     let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
     let noun = if first.udp { "UDP port" } else { "port" };
     let place = if model.has_spec { format!("`{other_host}`") } else { other_host.clone() };
-    let title = if first.owner == other.owner {
+    let is_one_server = !model.has_spec && first.host == other.host;
+    let title = if is_one_server {
+        format!("`{}` uses {noun} {} twice", first.owner, first.port)
+    } else if first.owner == other.owner {
         format!("two servers of `{}` use {noun} {} of {place}", first.owner, first.port)
     } else {
         format!("`{}` and `{}` both use {noun} {} of {place}", first.owner, other.owner, first.port)
@@ -144,6 +148,12 @@ fn diagnostic(
     let (span, related) =
         if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
     let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
+    // Compose profiles or Swarm constraints may keep two services apart.
+    let on_docker_host =
+        |peer: &Peer| peer.name.span == other.node_span && peer.network() == Network::DockerHost;
+    if !is_one_server && model.peers.iter().any(on_docker_host) {
+        diagnostic.level = Level::Warning;
+    }
     if span != related {
         diagnostic = diagnostic
             .label(format!("{} of `{}`", other.purpose, other.owner))

@@ -43,7 +43,9 @@ fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
                 .note("it never syncs, and refuses writes")
         });
     }
-    let upstream = server.replicaof().filter(|_| client.sentinel.is_some() && server.copies == 1)?;
+    let upstream = server.replicaof().filter(|upstream| {
+        client.sentinel.is_some() && server.copies == 1 && upstream.value != address.value
+    })?;
     let title = format!("`{name}` monitors `{}`, which is a replica", server.name.value);
     let diagnostic = Diagnostic::new(RULE, address.span, title)
         .related(upstream.span, "its primary")

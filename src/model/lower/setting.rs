@@ -287,8 +287,11 @@ impl<'a> RawSetting<'a> {
         let misread = validation.misread().filter(|_| find_placeholder(&self.node.value).is_none())?;
         let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
         // `-m 256M` works as meant: the ignored unit is the one that the server assumes.
-        let digits = self.source_text().trim_end_matches(char::is_alphabetic).parse().ok();
-        if !self.context.has_spec() && number.is_some() && number == digits {
+        let suffix =
+            self.source_text().rsplit(|c: char| c.is_ascii_digit()).next().map(str::to_ascii_lowercase);
+        let is_megabytes =
+            unit == Some(ValueUnit::Megabytes) && matches!(suffix.as_deref(), Some("m" | "mb" | "mi"));
+        if is_megabytes && !self.context.has_spec() {
             return None;
         }
         let (product, separator) =

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::server::ServerCheck;
 use crate::check::conf::{LineError, ServerMode, validate_conf};
-use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin};
 use crate::import::ConfigKind;
 use crate::servers::catalog::{Target, Version};
 use crate::servers::text::conf::{Arg, ConfDirective};
@@ -34,6 +34,7 @@ impl ServerCheck<'_> {
             self.sentinel_args("monitor").map(|name| name.value.as_slice()).collect();
         let mut accepts_names = self.is_unknown("sentinel resolve-hostnames")
             || self.sentinel_args("resolve-hostnames").any(|flag| flag.value.eq_ignore_ascii_case(b"yes"));
+        let mut may_be_sentinel = self.is_everything_unknown();
         for (source, doc) in &self.server.docs {
             for verdict in validate_conf(doc, target, mode).lines {
                 let Some(problem) = &verdict.problem else { continue };
@@ -47,6 +48,9 @@ impl ServerCheck<'_> {
                     }
                     LineError::InvalidValue(ValueError::NotAnAddress) => {
                         !std::mem::replace(&mut accepts_names, true)
+                    }
+                    LineError::InvalidValue(ValueError::SentinelOnly) => {
+                        !std::mem::replace(&mut may_be_sentinel, true)
                     }
                     // The catalog does not have the `SENTINEL` command.
                     LineError::InvalidAclRule(_) if mode == ServerMode::Sentinel => {
@@ -94,10 +98,11 @@ fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Di
         Diagnostic::new(rule, span, format!("wrong value for `{}`: {reason}", line.setting_name()));
     match reason {
         ValueError::NotAnAddress => {
-            diagnostic.suggest("allow host names", "sentinel resolve-hostnames", true)
+            let args = vec!["resolve-hostnames".to_owned(), "yes".to_owned()];
+            diagnostic.suggest("allow host names", "sentinel", Literal::Lines(vec![args]))
         }
-        _ if line.args.iter().skip(1).any(|arg| arg.value.starts_with(b"#")) => {
-            diagnostic.help("move the comment to its own line")
+        ValueError::SentinelOnly => {
+            diagnostic.help("start the server with `--sentinel`, or remove the `sentinel` lines")
         }
         _ => diagnostic,
     }

@@ -59,17 +59,35 @@ impl ServerCheck<'_> {
             if self.depends_on_unknown(diagnostic, span) || (only_typos && !self.is_typo(diagnostic, span)) {
                 return false;
             }
-            let may_be_new = target.is_newer_than_catalog()
+            let unknown = |reason| Unknown::new(UnknownScope::Setting(self.setting_at(span)), span, reason);
+            if self.has_bare_placeholder(diagnostic, span) {
+                unknowns.push(
+                    unknown("this looks like a placeholder".to_owned())
+                        .help("fill in the template, and check the result"),
+                );
+            } else if target.is_newer_than_catalog()
                 && !diagnostic.rule.is_lint()
-                && diagnostic.rule != builtin::SYNTAX;
-            if may_be_new {
+                && diagnostic.rule != builtin::SYNTAX
+            {
                 let reason =
                     format!("no known version accepts this, but {} is newer than those", choice.release);
-                let unknown = Unknown::new(UnknownScope::Setting(self.setting_at(span)), span, reason);
-                unknowns.push(unknown.help("check the spelling, or update cachewright"));
+                unknowns.push(unknown(reason).help("check the spelling, or update cachewright"));
+            } else {
+                return true;
             }
-            !may_be_new
+            false
         });
+    }
+
+    /// Whether a file that is checked alone has a value such as `REDIS_PORT`, which some script probably replaces.
+    fn has_bare_placeholder(&self, diagnostic: &Diagnostic, span: Span) -> bool {
+        let is_placeholder = |word: &str| {
+            word.contains('_') && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+        };
+        self.server.runtime.is_none()
+            && [builtin::INVALID_VALUE, builtin::REINTERPRETED_VALUE].contains(&diagnostic.rule)
+            && diagnostic.fix.is_none()
+            && self.sources.slice(span).split_whitespace().any(is_placeholder)
     }
 
     fn depends_on_unknown(&self, diagnostic: &Diagnostic, span: Span) -> bool {

@@ -129,7 +129,7 @@ fn merge_copied_lines(sources: &Sources, diagnostics: Diagnostics) -> impl Itera
         diagnostic.related.retain(|related| related.span.start < related.span.end);
         // A file's declaration is the empty span at its start, and says nothing about its first line.
         let text = if span.start < span.end { sources.line(span) } else { &sources.get(span.source).name };
-        let key = (diagnostic.rule, diagnostic.level, text, diagnostic.owner.take());
+        let key = (diagnostic.rule, diagnostic.level, text);
         let written = sources.resolve(span);
         let (first, seen) = merged.entry(key).or_insert_with(|| (diagnostic, BTreeSet::from([written])));
         if seen.insert(written) {

@@ -114,7 +114,9 @@ impl<'s> ServerCheck<'s> {
     fn can_run(&self, rule: &Rule) -> bool {
         match rule.needs {
             Needs::Settings => !self.is_everything_unknown(),
-            Needs::Runtime => self.server.runtime.is_some() || rule == exposed_version::RULE,
+            // `--version` may mean a distribution's package, which has backported fixes.
+            Needs::Runtime if rule == exposed_version::RULE => self.server.release.is_some(),
+            Needs::Runtime => self.server.runtime.is_some(),
             Needs::Topology => self.server.runtime.is_some() && rule == unreachable_bind::RULE,
             Needs::Spec | Needs::Measurements => false,
         }

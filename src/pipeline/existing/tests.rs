@@ -70,6 +70,7 @@ fn only_certain_errors_are_reported() {
         ("tls-port 1\ninclude /missing.conf\n", "partly-checked a.conf:2"),
         ("hz many\ninclude /missing.conf\n", "invalid-value a.conf:1, partly-checked a.conf:2"),
         ("cluster-enabled yes\nreplicaof other 1\n", "contradictory-settings a.conf:2"),
+        ("port REDIS_PORT\n", "partly-checked a.conf:1"),
         // Redis 6.0 accepts these.
         ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
         ("sentinel monitor m host 1 2\nsentinel parallel-syncs m 1\n", "invalid-value a.conf:1"),
