@@ -31,6 +31,8 @@ pub struct Runtime {
     pub workload: Option<Spanned<Workload>>,
     /// How many copies run from this declaration.
     pub replicas: Option<Spanned<u32>>,
+    /// The number of shards in the cluster that an operator forms.
+    pub shards: Option<u32>,
     pub network: Option<Spanned<NetworkMode>>,
     pub ports: Vec<PublishedPort>,
     /// In bytes.

@@ -23,6 +23,8 @@ pub(in crate::import) struct Container {
     pub image: MappedText,
     /// Whether a Dockerfile adds to `image`.
     pub is_built: bool,
+    /// Whether it looks like a sidecar or a web application, so that only a command can show it to be a server.
+    pub is_likely_client: bool,
     /// `None` keeps the image's. Setting it also discards the image's command.
     pub entrypoint: Option<Vec<MappedText>>,
     pub command: Option<Vec<MappedText>>,
@@ -199,7 +201,7 @@ impl Container {
             Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
             Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
         };
-        if self.own_args().next().is_some() && (is_client || !may_start_server) {
+        if self.is_likely_client || self.own_args().next().is_some() && (is_client || !may_start_server) {
             return None;
         }
         let is_sentinel =

@@ -182,6 +182,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 .insert((record.0, name.clone(), format!("{host}-{}", instances[*index].port)), *index);
         }
         let (shards, replicas, pins) = observed_pins(group, instances, hosts).unwrap_or_else(|| {
+            let declared =
+                group.members.first().and_then(|first| instances[*first].files.runtime.as_ref()?.shards);
+            let nodes = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
+            if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
+                return (shards.into(), (nodes / shards - 1).into(), RawTable::default());
+            }
             let has_replicas = hosts.len() >= MIN_NODES_WITH_REPLICAS && hosts.len().is_multiple_of(2);
             let shards = if has_replicas { hosts.len() / 2 } else { hosts.len() };
             self.draft

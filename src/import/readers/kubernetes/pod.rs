@@ -6,6 +6,7 @@ use super::manifests::{Manifests, Resource};
 use super::volumes::Volumes;
 use super::{mark_placeholders, runtime};
 use crate::diagnostic::{MappedText, Spanned};
+use crate::import::format::mentions_server;
 use crate::import::process::{Container, Process, shell};
 use crate::import::yaml::Yaml;
 use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
@@ -103,6 +104,7 @@ impl<'a> Pod<'a> {
         let mut servers = Vec::new();
         for yaml in self.long_running_containers() {
             let Some(mut container) = self.container(yaml, &volumes) else { continue };
+            container.is_likely_client = is_likely_client(yaml, !servers.is_empty());
             container.addresses = self.addresses(&services);
             container.runtime.ports = self.published_ports(yaml, &services);
             container.unknowns.extend(post_start_changes(yaml, &container, loader));
@@ -158,6 +160,17 @@ impl<'a> Pod<'a> {
 
 fn is_sidecar(init_container: &Yaml) -> bool {
     init_container["restartPolicy"].as_str() == Some("Always")
+}
+
+fn is_likely_client(container: &Yaml, follows_server: bool) -> bool {
+    const WEB_PORTS: [u16; 5] = [80, 443, 3000, 8000, 8080];
+    let is_web =
+        |port: &Yaml| runtime::number(&port["containerPort"]).is_some_and(|port| WEB_PORTS.contains(&port));
+    let name = container["name"].as_str().unwrap_or_default();
+    match container["ports"].items() {
+        [] => follows_server && !name.contains("sentinel") && !mentions_server(name),
+        ports => ports.iter().all(is_web),
+    }
 }
 
 /// What a `postStart` hook changes on the running server.

@@ -83,6 +83,19 @@ fn files_come_from_volumes_and_init_containers() {
 }
 
 #[test]
+fn an_opaque_container_next_to_a_server_needs_evidence_to_be_one() {
+    for (fields, count) in [
+        ("name: repair", 2),
+        ("name: redis-web, ports: [{containerPort: 8080}]", 2),
+        ("name: sentinel", 4),
+        ("name: second, ports: [{containerPort: 6380}]", 4),
+    ] {
+        let second = format!("}}, {{image: redis, command: [sh, /start.sh], {fields}");
+        assert_eq!(read(&stateful_set(&second, "", "")).servers.len(), count, "{fields}");
+    }
+}
+
+#[test]
 fn services_publish_the_ports_of_the_pods_that_they_select() {
     for (annotation, selector, spec, scope) in [
         ("", "app: kv", "", Some(PortScope::Cluster)),

@@ -47,7 +47,7 @@ fn unsupported(resource: &Resource) -> Option<Diagnostic> {
     let kind = resource.kind.to_ascii_lowercase();
     let (_, suffix) = Engine::ALL.iter().find_map(|engine| kind.split_once(engine.name()))?;
     let title = format!(
-        "`{}` is not checked: the operator of this {} is not supported",
+        "`{}` is not checked: the operator for `kind: {}` is not supported",
         resource.name.as_str(),
         resource.kind
     );

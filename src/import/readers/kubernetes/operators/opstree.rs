@@ -13,6 +13,7 @@ use crate::import::yaml::Yaml;
 use crate::model::runtime::PublishedPort;
 
 pub(super) const GROUP: &str = "redis.redis.opstreelabs.in";
+const ACL_PATH: &str = "/etc/redis/user.acl";
 
 pub(super) fn standalone<'a>(resource: &'a Resource, manifests: &'a Manifests) -> Vec<PodSet<'a>> {
     vec![servers(&resource.name, resource.spec(), resource, manifests)]
@@ -41,6 +42,8 @@ pub(super) fn cluster<'a>(resource: &'a Resource, manifests: &'a Manifests) -> V
             servers(&format!("{}-{suffix}", resource.name.as_str()), &spec[field], resource, manifests);
         let size = pods.read_count(&spec["clusterSize"], 3);
         pods.count = pods.read_count(&spec[field]["replicas"], size);
+        pods.container.runtime.shards = number(&spec["redisLeader"]["replicas"]).or(Some(size));
+        pods.container.name = resource.name.clone();
         pods
     };
     [("leader", "redisLeader"), ("follower", "redisFollower")].map(role).into()
@@ -74,6 +77,7 @@ fn servers<'a>(name: &str, role: &Yaml, resource: &'a Resource, manifests: &'a M
     set_runtime(&mut pods, role, number(&spec["port"]).unwrap_or(6379));
     pods.set("password", password(spec));
     pods.set("maxmemory", maxmemory(&pods));
+    pods.set("acl-file", Some(MappedText::derived(ACL_PATH, spec["acl"].span)));
     let has_tls = !spec["TLS"].is_null();
     for (template, applies) in [
         ("server", true),
@@ -91,7 +95,7 @@ fn servers<'a>(name: &str, role: &Yaml, resource: &'a Resource, manifests: &'a M
     let users = spec["acl"]["secret"]["secretName"]
         .text()
         .map_or_else(on_claim, |name| file(&pods, "Secret", name, "user.acl"));
-    pods.container.files.insert(Path::new("/acl/user.acl"), users, spec["acl"].span);
+    pods.container.files.insert(Path::new(ACL_PATH), users, spec["acl"].span);
     include(&mut pods, &role["redisConfig"]["additionalRedisConfig"], "redis-additional.conf");
     pods.add_config_set(&spec["redisConfig"]["dynamicConfig"]);
     pods

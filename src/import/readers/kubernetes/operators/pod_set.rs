@@ -26,6 +26,8 @@ pub(super) struct PodSet<'a> {
     variables: BTreeMap<&'static str, MappedText>,
     pub binary: &'static str,
     pub container: Container,
+    /// What the names of the pods start with.
+    workload: String,
     /// The headless Service that gives the pods their names.
     pub service: String,
     pub count: u32,
@@ -49,6 +51,7 @@ impl<'a> PodSet<'a> {
             variables: BTreeMap::new(),
             binary: "redis-server",
             container: Container { name: resource.name.with_text(name), ..Container::default() },
+            workload: name.to_owned(),
             service: format!("{name}-headless"),
             count: 1,
             config: MappedText::default(),
@@ -158,10 +161,7 @@ impl<'a> PodSet<'a> {
     }
 
     fn addresses(&self, ordinal: u32) -> [String; 4] {
-        network::dns_names(
-            &format!("{}-{ordinal}.{}", self.container.name.as_str(), self.service),
-            self.resource,
-        )
+        network::dns_names(&format!("{}-{ordinal}.{}", self.workload, self.service), self.resource)
     }
 
     pub(super) fn first_pod(&self) -> MappedText {

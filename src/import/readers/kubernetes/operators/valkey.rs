@@ -69,6 +69,7 @@ fn cluster<'a>(
     pods.binary = "valkey-server";
     pods.count = shards.saturating_mul(replicas.saturating_add(1));
     pods.set_runtime(&resource.spec()["resources"], &Yaml::default());
+    pods.container.runtime.shards = Some(shards);
     pods
 }
 
