@@ -5,11 +5,13 @@ use std::path::Path;
 
 use super::kubernetes::mark_placeholders;
 use crate::diagnostic::{Diagnostic, MappedText, builtin};
+use crate::import::format::code_lines;
+use crate::import::kind::is_server_config;
 use crate::import::loader::InputFile;
 use crate::import::process::shell::split_words;
 use crate::import::process::{Container, FileEntry};
 use crate::import::yaml::Yaml;
-use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
+use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
 use crate::model::runtime::{Platform, Runtime};
 use crate::servers::catalog::Engine;
 
@@ -103,9 +105,10 @@ fn top_level_chart(values: &Yaml, engine_of_path: Option<Engine>) -> Option<Char
         (&values["master"]["configuration"], Engine::Redis),
         (&values["replica"]["configuration"], Engine::Redis),
     ];
-    let is_server_config =
-        |text: &str| !text.is_empty() && ConfigKind::detect(Path::new("-"), text).is_some();
-    let by_block = by_block.into_iter().find(|(block, _)| block.as_str().is_some_and(is_server_config));
+    let is_config = |text: &MappedText| {
+        code_lines(text).any(|line| !line.contains("{{")) && is_server_config(&without_template_lines(text))
+    };
+    let by_block = by_block.into_iter().find(|(block, _)| block.text().is_some_and(is_config));
     let engine = by_image.or(by_path).or(by_block.map(|(_, engine)| engine))?;
     Some(Chart { name: MappedText::derived(engine.name(), values.span), engine, values })
 }

@@ -156,9 +156,13 @@ impl Kustomization {
         [UnknownScope::AnyLine, UnknownScope::Runtime].into_iter().filter_map(unknown).collect()
     }
 
-    /// Reports the first change to what, by its name, is a server in another directory or in a chart.
-    pub(super) fn unchecked_changes(&self) -> Option<Diagnostic> {
-        let is_server = |name: Option<&str>| name.and_then(helm::engine_named).is_some();
+    /// Reports the first change to a server's files, or to what is named like a server and declared elsewhere.
+    pub(super) fn unchecked_changes(&self, resources: &[Resource]) -> Option<Diagnostic> {
+        let mounted: BTreeSet<_> =
+            resources.iter().filter(|map| map.is_used.get()).map(|map| map.name.as_str()).collect();
+        let is_server = |name: Option<&str>| {
+            name.is_some_and(|name| mounted.contains(name) || helm::engine_named(name).is_some())
+        };
         let affects_servers =
             |kind: &str| kind.parse::<Workload>().is_ok() || matches!(kind, "ConfigMap" | "Service");
         let patches = self.patches.iter().filter(|patch| {

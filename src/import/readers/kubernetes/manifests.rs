@@ -10,6 +10,7 @@ use super::kustomize::Kustomization;
 use super::mark_placeholders;
 use crate::diagnostic::{MappedText, Provenance, Span};
 use crate::import::Loader;
+use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
 use crate::import::process::FileEntry;
 use crate::import::yaml::Yaml;
@@ -74,10 +75,16 @@ impl Manifests {
         let mut manifests =
             Manifests { kustomization: Kustomization::load(inputs, loader), ..Self::default() };
         for input in inputs {
-            if !manifests.kustomization.owns(&input.path) {
-                for document in Yaml::parse_or_report(&input.text, &mut loader.diagnostics) {
-                    manifests.add_document(&document, loader);
-                }
+            let documents = if manifests.kustomization.owns(&input.path) {
+                Vec::new()
+            } else if inputs.len() == 1 || mentions_server(input.text.as_str()) {
+                Yaml::parse_or_report(&input.text, &mut loader.diagnostics)
+            } else {
+                // Mistakes in the manifests of other programs are not ours to report.
+                Yaml::parse(&input.text).unwrap_or_default()
+            };
+            for document in &documents {
+                manifests.add_document(document, loader);
             }
         }
         for map in manifests.kustomization.config_maps() {

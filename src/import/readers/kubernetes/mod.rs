@@ -51,7 +51,7 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
             break;
         }
     }
-    loader.diagnostics.extend(manifests.kustomization.unchecked_changes());
+    loader.diagnostics.extend(manifests.kustomization.unchecked_changes(&manifests.resources));
     servers
 }
 
