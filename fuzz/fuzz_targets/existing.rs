@@ -1,29 +1,38 @@
-//! `check` and `import` of a configuration file or a command line, from the text to the messages.
+//! `check` and `import` of every input format, from the text to the messages.
+//!
+//! An input is a list of files, as `tail -v -n +1 FILE…` prints it. The first one may refer to the others. `fuzz/seed`
+//! makes such inputs from the test cases.
 
 #![no_main]
 
-use std::path::Path;
-
-use cachewright::import::{ConfigKind, ServerFiles};
-use cachewright::pipeline::existing::check_config_files;
+use cachewright::import::Stack;
+use cachewright::pipeline::existing::check_stack;
 use cachewright::pipeline::import::import;
 use cachewright::report::{PrintOptions, human};
-use cachewright::spec::{Date, NoFiles};
-use libfuzzer_sys::fuzz_target;
+use cachewright::spec::Date;
 
-fuzz_target!(|text: &str| {
-    let today = Date { year: 2026, month: 1, day: 1 };
-    let path = Path::new("a.conf");
-    if let Some(kind) = ConfigKind::detect(path, text) {
-        let release = Some("7.0".parse().unwrap()).filter(|_| kind != ConfigKind::Memcached);
-        let files = ServerFiles::read(kind, path, text.to_owned(), &NoFiles);
-        let checked = check_config_files(&files, release, today);
-        human::render(
-            &checked.diagnostics,
-            &checked.sources,
-            &PrintOptions { color: false, redact: &checked.secret_spans() },
+libfuzzer_sys::fuzz_target!(|text: &str| {
+    let files: Vec<_> = text.split("==> ").filter_map(|file| file.split_once(" <==\n")).collect();
+    let stack = Stack::from_memory(&files);
+    // Checking is much slower than reading, so most of the time goes to the readers only if it is sampled.
+    if !text.len().is_multiple_of(8) {
+        return;
+    }
+    let (release, today) = ("7.4".parse().ok(), Date { year: 2026, month: 1, day: 1 });
+    let checked = check_stack(&stack, release, today);
+    for span in checked.diagnostics.iter().filter_map(|diagnostic| diagnostic.span()) {
+        let text = &checked.sources.get(span.source).text;
+        assert!(
+            files.iter().any(|(_, file)| file == text) && span.range().end <= text.len(),
+            "not in an input"
         );
-        let _ = import("fuzz", &[files], release, today);
-        check_config_files(&ServerFiles::from_command_line(text, &NoFiles), release, today);
+    }
+    human::render(
+        &checked.diagnostics,
+        &checked.sources,
+        &PrintOptions { color: false, redact: &checked.secret_spans() },
+    );
+    if !stack.servers.is_empty() {
+        let _ = import("fuzz", &stack, release, today);
     }
 });

@@ -129,12 +129,6 @@ impl Output {
         self.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 
-    pub(super) fn print_warnings(&mut self, messages: &[String]) {
-        for message in messages {
-            self.eprint(format!("warning: {message}\n"));
-        }
-    }
-
     /// Reports wrong usage, in one line.
     pub(super) fn usage_error(&mut self, text: &str) -> Exit {
         self.eprint(format!("error: {text}\n"));
