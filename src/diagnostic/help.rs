@@ -41,13 +41,6 @@ impl Suggestion {
     pub fn set(name: &str, value: impl Into<Literal>) -> Self {
         Suggestion::Set { name: name.to_owned(), value: value.into() }
     }
-
-    pub(crate) fn has_number(&self) -> bool {
-        match self {
-            Suggestion::Set { value, .. } => value.to_toml().contains(|c: char| c.is_ascii_digit()),
-            Suggestion::SetSentinel { .. } => true,
-        }
-    }
 }
 
 /// The value of a suggested setting.

@@ -14,7 +14,7 @@ pub(crate) const MASK: &str = "•••";
 const MIN_SECRET_BYTES: usize = 6;
 
 /// Words of our own messages that people also use as passwords.
-const COMMON_WORDS: &str = "passwords requirepass secrets default valkey memcached sentinel server master primary \
+const COMMON_WORDS: &str = "passwords requirepass secrets default redis valkey memcached sentinel server master primary \
                             replication cluster docker example";
 
 /// The secrets of one report.
@@ -22,6 +22,8 @@ const COMMON_WORDS: &str = "passwords requirepass secrets default valkey memcach
 pub(crate) struct Redaction {
     ranges: BTreeMap<SourceId, Vec<Range<usize>>>,
     secrets: Vec<String>,
+    /// Too short to search for, so they are only masked as whole words between backticks.
+    short_secrets: BTreeSet<String>,
 }
 
 impl Redaction {
@@ -38,9 +40,9 @@ impl Redaction {
             }
             let literal = &source.text[range.clone()];
             let word = literal.trim_matches(['"', '\'']);
-            if source.syntax != Syntax::Spec
-                && word.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c))
-            {
+            let is_plain = word.len() < MIN_SECRET_BYTES
+                || word.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
+            if source.syntax != Syntax::Spec && is_plain {
                 plain_words.insert(word);
             } else {
                 redaction.add_secret(literal);
@@ -78,7 +80,18 @@ impl Redaction {
                 text = Cow::Owned(text.replace(secret.as_str(), MASK));
             }
         }
-        text
+        if self.short_secrets.is_empty() {
+            return text;
+        }
+        let parts = text.split('`').zip([false, true].into_iter().cycle()).map(|(part, is_quoted)| {
+            let is_secret =
+                |word: &str| is_quoted && self.short_secrets.contains(word.trim_matches(['"', '\'', '>']));
+            part.split(' ')
+                .map(|word| if is_secret(word) { MASK } else { word })
+                .collect::<Vec<_>>()
+                .join(" ")
+        });
+        Cow::Owned(parts.collect::<Vec<_>>().join("`"))
     }
 
     /// The text of a span, with all secrets hidden.
@@ -102,9 +115,7 @@ impl Redaction {
     /// Sample passwords are often `password` or the name of the service. Masking a word that messages or the rest of the
     /// file use anyway would garble the message and give the password away.
     fn add_plain_words(&mut self, mut words: BTreeSet<&str>, sources: &Sources) {
-        words.retain(|word| {
-            word.len() >= MIN_SECRET_BYTES && !COMMON_WORDS.contains(&word.to_ascii_lowercase())
-        });
+        words.retain(|word| !COMMON_WORDS.contains(&word.to_ascii_lowercase()));
         for (id, source) in sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
             if words.is_empty() {
                 return;
@@ -116,7 +127,10 @@ impl Redaction {
                 }
             }
         }
-        self.secrets.extend(words.into_iter().map(str::to_owned));
+        let (short, long) =
+            words.into_iter().map(str::to_owned).partition(|word| word.len() < MIN_SECRET_BYTES);
+        self.short_secrets = short;
+        self.secrets.extend(long);
     }
 
     /// Stores every form in which a message could quote a secret: as written, unescaped, and each line separately.

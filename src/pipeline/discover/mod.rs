@@ -95,6 +95,8 @@ impl Discovery {
             self.errors.push(format!("{}: cannot read {format}; {}", path.display(), format.help(path)));
         } else if has_spec_extension || is_spec_without_extension(path, &text) {
             self.named_specs.push(path.to_owned());
+        } else if !path.is_file() {
+            self.errors.push(format!("cannot read {}: its format is not recognized", path.display()));
         } else {
             self.skipped.push(path.to_owned());
         }

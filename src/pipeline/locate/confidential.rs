@@ -4,22 +4,23 @@
 //! that touches one keeps only the words that cannot be a value.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
-use crate::diagnostic::{Diagnostic, Help, MASK, Provenance, Sources, Span, Suggestion, builtin};
+use crate::diagnostic::{Diagnostic, Help, MASK, Provenance, Rule, Sources, Span, Suggestion, builtin};
 use crate::import::kind::is_directive;
 use crate::import::{ExistingServer, Stack};
 use crate::servers::catalog::{Engine, memcached, sentinel};
 use crate::spec::secrets::mentions_secret;
 
-/// Shorter numbers are in too many messages by chance.
-const MIN_DISTINCTIVE_BYTES: usize = 3;
+/// Addresses that advice names, whatever the input says.
+const WELL_KNOWN_ADDRESSES: [&str; 2] = ["127.0.0.1", "0.0.0.0"];
 
 #[derive(Default)]
 pub(super) struct ConfidentialValues {
     /// The settings that have such a value. Passwords are not among them, because rules only see references to those.
     settings: BTreeSet<String>,
-    /// The words of those values that could not be prose.
-    distinctive_words: BTreeSet<String>,
+    /// The words of those values, in lower case.
+    value_words: BTreeSet<String>,
     server_names: BTreeSet<String>,
 }
 
@@ -39,13 +40,13 @@ impl ConfidentialValues {
                 let name = line_words.next().unwrap_or_default();
                 for word in line_words.filter(is_confidential) {
                     values.settings.insert(name.to_ascii_lowercase());
-                    if word.len() >= MIN_DISTINCTIVE_BYTES && !word.chars().all(char::is_alphabetic) {
-                        values.distinctive_words.insert(word.to_ascii_lowercase());
+                    if !["yes", "no"].contains(&word) {
+                        values.value_words.insert(word.to_ascii_lowercase());
                     }
                 }
             }
         }
-        values.distinctive_words.retain(|word| !values.server_names.contains(word));
+        values.value_words.retain(|word| !values.server_names.contains(word));
         values
     }
 
@@ -79,11 +80,16 @@ impl ConfidentialValues {
         filter.apply(diagnostic, is_touched);
     }
 
+    /// A path below a confidential directory counts too.
+    fn is_value(&self, word: &str) -> bool {
+        Path::new(word).ancestors().filter_map(Path::to_str).any(|path| self.value_words.contains(path))
+    }
+
     /// Whether a sentence has such a value, or names its setting.
     fn appear_in(&self, text: &str) -> bool {
         let mut quoted_words = text.split('`').skip(1).step_by(2).flat_map(words);
         quoted_words.any(|word| self.settings.contains(word))
-            || words(text).any(|word| self.distinctive_words.contains(&word.to_ascii_lowercase()))
+            || words(text).any(|word| self.is_value(&word.to_ascii_lowercase()))
     }
 }
 
@@ -92,14 +98,25 @@ impl ConfidentialValues {
 fn has_variable_runtime(server: &ExistingServer, spans: &[Span], sources: &Sources) -> bool {
     let Some(runtime) = &server.runtime else { return false };
     let limits = [runtime.memory_limit, runtime.cpu_limit, runtime.open_files_limit].into_iter().flatten();
+    // The volumes that an image declares are located at its name.
+    let is_image = |span| runtime.image.is_some_and(|image| image.span == span);
     let ports = runtime.ports.iter().map(|port| port.span);
     let values =
         limits.map(|limit| limit.span).chain(ports).chain(runtime.mounts.iter().map(|mount| mount.span));
-    let references =
-        values.filter(|span| spans.contains(span)).flat_map(|span| sources.slice(span).split('$').skip(1));
+    let references = values
+        .filter(|span| spans.contains(span) && !is_image(*span))
+        .flat_map(|span| sources.slice(span).split('$').skip(1));
     references
-        .filter_map(|reference| words(reference).next()?.split(['-', '.']).next())
+        .filter_map(|reference| words(reference).next()?.split(['-', '.', '/']).next())
         .any(|name| sources.confidential_variables.contains(name))
+}
+
+/// Whether a suggestion has no number, or the one that the rule's page suggests too.
+fn is_constant(suggestion: &Suggestion, rule: &Rule) -> bool {
+    let Suggestion::Set { name, value } = suggestion else { return false };
+    let value = value.to_toml();
+    !value.contains(|c: char| c.is_ascii_digit() || c == '/')
+        || rule.page.contains(&format!("`{name} = {value}`"))
 }
 
 /// What one finding may say.
@@ -126,8 +143,13 @@ impl Filter<'_> {
             related.label = self.mask(&related.label).unwrap_or_default();
         }
         // A suggested value may be calculated from a confidential one.
-        let is_calculated =
-            |help: &Help| is_touched && help.suggestion.as_ref().is_some_and(Suggestion::has_number);
+        let is_calculated = |help: &Help| {
+            is_touched
+                && help
+                    .suggestion
+                    .as_ref()
+                    .is_some_and(|suggestion| !is_constant(suggestion, diagnostic.rule))
+        };
         diagnostic.help.retain(|help| is_safe(&help.text) && !is_calculated(help));
         if *diagnostic != original {
             diagnostic.notes.push("values from env files and Secrets are not shown".to_owned());
@@ -137,7 +159,7 @@ impl Filter<'_> {
         }
     }
 
-    /// Masks numbers and quoted text. `None` if a confidential word is left: masking it in prose would give it away.
+    /// Masks numbers, paths and quoted text. `None` if a confidential word is left: masking it in prose would give it away.
     fn mask(&self, text: &str) -> Option<String> {
         let mut parts = Vec::new();
         for (part, is_quoted) in text.split('`').zip([false, true].into_iter().cycle()) {
@@ -147,10 +169,9 @@ impl Filter<'_> {
                 parts.push(if is_public { part } else { MASK }.to_owned());
                 continue;
             }
-            let prose = self.mask_numbers(part);
-            let is_hidden = |word: String| {
-                self.hidden_words.contains(&word) || self.values.distinctive_words.contains(&word)
-            };
+            let prose = self.mask_numbers_and_paths(part);
+            let is_hidden =
+                |word: String| self.hidden_words.contains(&word) || self.values.value_words.contains(&word);
             if words(&prose).any(|word| is_hidden(word.to_lowercase()) && !self.is_public(word)) {
                 return None;
             }
@@ -160,19 +181,26 @@ impl Filter<'_> {
     }
 
     /// Keeps versions, and numbers that the excerpt shows anyway.
-    fn mask_numbers(&self, prose: &str) -> String {
+    fn mask_numbers_and_paths<'t>(&self, prose: &'t str) -> String {
         let mut previous = "";
-        let mask = |word| {
+        let mask = |word: &'t str| {
             let is_version = Engine::ALL.iter().any(|engine| engine.title() == previous);
             previous = word;
-            let is_hidden = |part: &str| part.contains(|c: char| c.is_ascii_digit()) && !self.is_public(part);
-            if !is_version && words(word).any(is_hidden) { MASK } else { word }
+            let is_hidden =
+                |part: &str| part.contains(|c: char| c.is_ascii_digit() || c == '/') && !self.is_public(part);
+            let punctuation = &word[word.trim_end_matches([',', ':', ';']).len()..];
+            if !is_version && words(word).any(is_hidden) {
+                [MASK, punctuation].concat()
+            } else {
+                word.to_owned()
+            }
         };
         prose.split(' ').map(mask).collect::<Vec<_>>().join(" ")
     }
 
     fn is_public(&self, word: &str) -> bool {
         is_directive(word)
+            || WELL_KNOWN_ADDRESSES.contains(&word) && !self.values.is_value(word)
             || word.len() > 1 && memcached::option(word).is_some()
             || sentinel::directive(Engine::Redis, word).is_some()
             || words(&self.public_text).any(|public| public == word)
@@ -180,6 +208,6 @@ impl Filter<'_> {
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c));
-    words.map(|word| word.trim_matches(['-', '.'])).filter(|word| !word.is_empty())
+    let words = text.split(|c: char| !c.is_alphanumeric() && !"-_./".contains(c));
+    words.map(|word| word.trim_matches(['-', '.']).trim_end_matches('/')).filter(|word| !word.is_empty())
 }

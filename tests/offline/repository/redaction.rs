@@ -26,7 +26,7 @@ fn passwords_on_the_line_of_a_finding_are_masked() {
         ("--user, app, 'on', '>§'", ""),
         ("--user, app, 'on', '>', §", ""),
         ("--loadmodule, /a.so, KEY, §", ""),
-        ("--rename-command, CONFIG, §", ""),
+        ("--rename-command, CONFIG, §, --rename-command, KEYS, §", ""),
         ("", "environment: {DB_PASSWORD: §, URL: 'redis://:§@kv'}"),
         ("", "healthcheck: {test: [CMD, redis-cli, -a, §, ping]}"),
         ("", "healthcheck: {test: 'redis-cli ACL SETUSER a on \">§\"'}"),
@@ -60,6 +60,8 @@ fn values_from_env_files_are_not_printed_in_any_form() {
             "memory-overcommitted",
             &["795648", "777"],
         ),
+        ("command: --port $A\n    ports: ['6379:6379']", "77", "wrong-target-port", &[" 77"]),
+        ("command: --dir $A --appendonly yes\n    volumes: ['a:/data']", "/zqx", "ephemeral-data", &["zqx"]),
         ("mem_limit: ${A:-1g}", "777m", "unlimited-memory", &["777"]),
         ("ports: ['$A:6379']", "17777", "open-server", &["17777"]),
     ] {
