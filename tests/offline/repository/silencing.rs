@@ -6,8 +6,9 @@ use super::Repository;
 #[test]
 fn a_comment_silences_its_line_or_its_server() {
     let server = "    image: redis:7.4\n    command: --tcp-keepalive 0";
-    let spec = "format = 1\nname = 'a'\nhosts.a.address = '127.0.0.1'";
-    let deployment = "version = '7.4'\ntopology = 'standalone'\nhosts = ['a']\nconfig.tcp-keepalive = 0";
+    let spec = "format = 1\nname = 'a'\nhosts.a.address = '10.0.0.1'";
+    let deployment = "version = '7.4'\ntopology = 'standalone'\nhosts = ['a']\nconfig.requirepass.env = 'PW'\n\
+                      config.tcp-keepalive = 0";
     for (name, text, warnings, silenced) in [
         ("redis.conf", "@\n# why\ntcp-keepalive 0".to_owned(), 0, 1),
         ("redis.conf", "port 1\n@\nhz 10\ntcp-keepalive 0".to_owned(), 1, 0),
