@@ -198,3 +198,51 @@ impl fmt::Display for HostedServer<'_> {
         write!(f, "`{name}`")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_files;
+
+    #[test]
+    fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
+        for (image, keys, expected) in [
+            ("redis:7.4", "ports: ['127.0.0.1:6379:6379', '10.0.0.1:6379:6379']", ""),
+            ("redis:7.4", "network_mode: host", "open-server"),
+            ("redis:7.4", "network_mode: host, command: --bind 127.0.0.1", ""),
+            ("redis:7.4", "ports: [6379], environment: [REDIS_PASSWORD=x]", "open-server"),
+            ("redis:7.4", "environment: [REDIS_PASSWORD=x]", "ignored-variable"),
+            ("redis:7.4", "environment: [REDIS_PASSWORD=x], command: --requirepass x", ""),
+            ("redis:7.4", "ports: [6379], mem_limit: 1g, command: /unread.sh", "partly-checked"),
+            ("redis:7.4", "command: --bind 127.0.0.1 --unixsocket /tmp/s", ""),
+            ("redis:7.4", "command: sh -c 'redis-server --daemonize yes; sleep infinity'", ""),
+            ("redis:7.4", "command: sh -c redis-server, volumes: [./d:/data]", "swallowed-sigterm"),
+            ("redis:7.4-alpine", "command: sh -c redis-server, volumes: [./d:/data]", ""),
+            ("redis:7.4", "read_only: true", ""),
+            ("redis:7.4", "read_only: true, command: --dir /tmp", "read-only-storage"),
+            ("redis:7.4", "command: --appendonly yes, tmpfs: /data", ""),
+            ("redis:7.4", "command: --dir /var/lib/redis", "missing-directory"),
+            ("redis:7.4", "command: --dir /var/lib/redis, volumes: [./d:/var/lib]", ""),
+            ("redis:7.4", "command: sh -c 'mkdir /run/redis; exec redis-server --dir /run/redis'", ""),
+            ("redis:7.4", "command: --port 7000, healthcheck: {test: redis-cli -h other ping}", ""),
+            (
+                "redis:7.4",
+                "command: --port 7000, healthcheck: {test: redis-cli -h $$(hostname) ping}",
+                "failing-probe",
+            ),
+            ("redis:7.4", "command: --port 7000, healthcheck: {test: redis-cli ping || true}", ""),
+            ("redis:7.4", "command: --requirepass $$REDIS_PASSWORD", "unexpanded-variable"),
+            ("redis:7.4", "command: --requirepass $$ECRET", ""),
+            ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
+            ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
+            ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server"),
+            ("redis/redis-stack", "command: redis-server", "clients-locked-out"),
+            ("memcached:1.6", "command: -l 0.0.0.0 -U 11211", ""),
+            ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
+        ] {
+            let compose = format!("services:\n  kv: {{image: {image}, {keys}}}\n");
+            let found = check_files(&[("compose.yaml", &compose)]);
+            let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+            assert_eq!(rules.join(" "), expected, "{compose}");
+        }
+    }
+}

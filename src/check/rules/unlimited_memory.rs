@@ -89,7 +89,10 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let policy = eviction_policy(&config).and(server.written_at("maxmemory-policy"));
     let Some(limit) = server.runtime.memory_limit else {
-        return policy.and(diagnostic(config.group.deployment?, &[config]));
+        // An explicit `maxmemory 0` is a decision.
+        return policy
+            .filter(|_| server.is_unset("maxmemory"))
+            .and(diagnostic(config.group.deployment?, &[config]));
     };
     let title = format!(
         "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",

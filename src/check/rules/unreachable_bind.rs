@@ -146,12 +146,13 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("nothing outside its container can reach {server}: it only listens on loopback");
-    let help = match server.requires_login() {
-        Some(true) => "listen on all addresses of the container",
-        _ => "set a password first, then listen on all addresses of the container",
-    };
     let name = if server.config().is_some() { "bind" } else { "listen" };
-    let diagnostic = Diagnostic::new(RULE, bind, title).suggest(help, name, "0.0.0.0");
+    let diagnostic = Diagnostic::new(RULE, bind, title);
+    let diagnostic = if server.public_port().is_none() || server.requires_login() == Some(true) {
+        diagnostic.suggest("listen on all addresses of the container", name, "0.0.0.0")
+    } else {
+        diagnostic.help("set a password first, then listen on all addresses of the container")
+    };
     Some(match server.published_port() {
         Some(port) => diagnostic.related(port.span, "this forwards to the container's own address"),
         None => Diagnostic { level: Level::Warning, ..diagnostic },

@@ -179,7 +179,8 @@ impl Container {
             runtime.unused_variables = unused_variables(&call.process.env);
             runtime.unused_config_files = self.unused_config_files(&server, loader);
             runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
-            if image.stock().is_some_and(|facts| facts.own_files.is_empty()) && runtime.has_known_mounts() {
+            let is_official = image.stock().is_some_and(|facts| facts.own_files.is_empty());
+            if is_official && runtime.has_known_mounts() && self.starts_server_directly() {
                 runtime.missing_dirs = inspect::missing_dirs(&server, &call.process.files);
             }
         }

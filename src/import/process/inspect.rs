@@ -8,6 +8,7 @@ use regex::bytes::Regex;
 use super::{Container, FileSystem, LookupError};
 use crate::diagnostic::{Provenance, Sources, Span};
 use crate::import::ExistingServer;
+use crate::import::server::server_binary;
 
 /// Where Linux packages create a directory named after the server. The official images do not.
 const PACKAGE_PARENTS: [&str; 4] = ["/var/lib", "/var/log", "/var/run", "/run"];
@@ -57,6 +58,15 @@ pub(super) fn missing_dirs(server: &ExistingServer, files: &FileSystem) -> Vec<(
 }
 
 impl Container {
+    /// Whether none of the user's scripts, which could create directories, runs first.
+    pub(super) fn starts_server_directly(&self) -> bool {
+        self.own_args().next().is_none_or(|first| {
+            let is_config =
+                Path::new(first.as_str()).extension().is_some_and(|extension| extension == "conf");
+            is_config || first.starts_with('-') || server_binary(first).is_some()
+        })
+    }
+
     /// Alpine's `sh` replaces itself with the last command of `-c`. Debian's does not.
     pub(super) fn execs_implicitly(&self, command: Span) -> bool {
         let contains =

@@ -46,7 +46,7 @@ impl Drop for Image {
     }
 }
 
-/// A running copy of a case, with our image, random ports on loopback, and no route to other hosts.
+/// A running copy of a case, with our image. Its ports are random ones on loopback; without any, its network is internal.
 struct Project {
     dir: TempDir,
 }
@@ -63,7 +63,7 @@ impl Project {
         }
         let text = std::fs::read_to_string(case.join("compose.yaml")).unwrap();
         let text = Regex::new("image: .*").unwrap().replace_all(&text, format!("image: {}", image.tag));
-        let text = Regex::new(r#""[\d.:]+:(\d+)""#).unwrap().replace_all(&text, r#""127.0.0.1::$1""#);
+        let text = Regex::new(r#""[0-9.:]+:([0-9]+)""#).unwrap().replace_all(&text, r#""127.0.0.1::$1""#);
         let text = format!("{text}networks:\n  default:\n    internal: {}\n", !text.contains("ports:"));
         std::fs::write(dir.join("compose.yaml"), text).unwrap();
         run_successfully(&mut project.shell(r#""$COMPOSE" up --detach"#));
