@@ -49,7 +49,8 @@ impl Group {
         let mut stack = loader.finish(servers);
         if stack.servers.is_empty() && !self.inputs[0].is_named {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
-            let names_image = |line: &str| line.contains("image") && mentions_server(line);
+            let names_image =
+                |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
             let has_server = |span: Span| stack.sources.get(span.source).text.lines().any(names_image);
             stack.diagnostics.retain_mut(|diagnostic| {
                 is_relevant && diagnostic.rule == builtin::PARTLY_CHECKED
