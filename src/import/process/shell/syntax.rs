@@ -4,7 +4,7 @@
 //! 0.25 silently splits `$a/$b.c` in two, joins the line after `a | b | c` to it and misses variables in here-documents,
 //! and its scanner reads out of bounds on large code points.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::rc::Rc;
 
@@ -72,6 +72,8 @@ pub(super) struct Outline {
     text: String,
     /// By offset in `text`. The redirections of a compound command are at its end.
     phrases: BTreeMap<usize, Phrase>,
+    /// The offsets of the commands after a `!`, which the grammar does not allow before `{`.
+    negated: BTreeSet<usize>,
 }
 
 impl Outline {
@@ -80,7 +82,9 @@ impl Outline {
     }
 
     pub(super) fn push(&mut self, token: &str) {
-        self.text.extend([" ", token]);
+        if token != "!" || !self.negated.insert(self.text.len() + 1) {
+            self.text.extend([" ", token]);
+        }
     }
 
     pub(super) fn push_phrase(&mut self, phrase: Phrase) {
@@ -123,7 +127,7 @@ impl Outline {
             Some(options),
         )?;
         let root = Some(tree.root_node()).filter(|root| !root.has_error())?;
-        self.block(&children(root), depth).filter(|_| self.phrases.is_empty())
+        self.block(&children(root), depth).filter(|_| self.phrases.is_empty() && self.negated.is_empty())
     }
 
     fn block(&mut self, nodes: &[Node<'_>], depth: usize) -> Option<Block> {
@@ -131,14 +135,12 @@ impl Outline {
         let mut pending: Vec<Node<'_>> = nodes.iter().rev().copied().collect();
         while let Some(node) = pending.pop() {
             match node.kind() {
-                "list" | "pipeline" | "negated_command" | "do_group" => {
-                    pending.extend(children(node).iter().rev())
-                }
+                "list" | "pipeline" | "do_group" => pending.extend(children(node).iter().rev()),
                 "&&" | "||" => pipeline.runs_if = Some(node.kind() == "&&"),
-                "!" => pipeline.is_negated = true,
                 "|" => pipeline = block.pop()?,
                 "&" => block.last_mut()?.is_background = true,
                 _ if node.is_named() => {
+                    pipeline.is_negated |= self.negated.remove(&node.start_byte());
                     pipeline.stages.push(self.command(node, depth + 1)?);
                     block.push(std::mem::take(&mut pipeline));
                 }
