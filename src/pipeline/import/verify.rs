@@ -7,7 +7,7 @@ use super::original::Original;
 use super::rendered::Rendered;
 use super::snapshot::{DEFAULT_USER, Key, untyped};
 use crate::diagnostic::{Provenance, Sources, Span};
-use crate::import::{ConfigKind, ImportedInstance, find_server};
+use crate::import::{ConfigKind, ImportedInstance, UnknownScope, find_server};
 use crate::servers::value::Value;
 
 /// Stands for a name that must not be printed.
@@ -25,7 +25,14 @@ pub(super) fn compare(
         translate_primaries(&mut original, |host, port| {
             nodes.get(&find_server(instances, instance, host, port)?)?.own_address()
         });
+        let may_be_edited =
+            instance.files.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
         let mut report = |span: Span, key: Option<&Key>, outcome| {
+            // An invalid line may be a placeholder for a script to replace.
+            let outcome = match outcome {
+                LineOutcome::Rejected if may_be_edited => LineOutcome::Unreadable,
+                other => other,
+            };
             let position = sources.locate(span);
             let is_public = sources.mapped(span).provenance() < Provenance::Confidential;
             let name = match key {
