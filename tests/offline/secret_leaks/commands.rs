@@ -49,7 +49,8 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["render", "spec.toml", "-o", "hosts", "--layout", "host"], 0),
     (&["render", "spec.toml", "-o", "out", "--layout", "host", "--check"], 1),
     (&["render", "spec.toml", "-o", "secret", "--with-secrets"], 0),
-    (&["import", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl", "--report"], 0),
+    // The ACL file counts as the sentinel's, whose users a spec cannot have.
+    (&["import", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl", "--report"], 1),
     (&["check", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl"], 0),
     (&["render", "spec.toml", "whole/h1/users.acl"], 0),
     (&["render", "spec.toml", "sentinels-whole/h1/sentinel.conf"], 0),
