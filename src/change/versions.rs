@@ -64,7 +64,7 @@ fn vulnerability_warning(
     let ids: Vec<&str> =
         exposure.vulnerabilities.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
     Some(format!(
-        "{} {version} on {} has serious known security holes ({}): {}; {}",
+        "{} {version} on {} has serious known vulnerabilities ({}): {}; {}",
         engine.title(),
         pluralize(states.len(), "node"),
         ids.join(", "),

@@ -2,9 +2,10 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
+use crate::model::runtime::Runtime;
 use crate::model::{Model, NodeGroup};
 use crate::servers::catalog::Target;
-use crate::servers::catalog::vulnerability::known_vulnerabilities;
+use crate::servers::catalog::vulnerability::{Vulnerability, known_vulnerabilities};
 
 rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -13,27 +14,46 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let is_set =
             |name: &str| servers.nodes.iter().any(|node| servers.config_for(node).setting(name).is_some());
         diagnostics.extend(
-            check_version(servers.target, servers.version_span, is_set)
+            check_version(model, servers.target, servers.version_span, is_set)
                 .map(|diagnostic| diagnostic.owned_by(servers.owner())),
         );
     }
     for deployment in &model.memcached {
         let is_set = |name: &str| deployment.nodes.iter().any(|node| node.overrides.get(name).is_some());
-        let diagnostic = check_version(&deployment.target, deployment.version_span, is_set);
+        let diagnostic = check_version(model, &deployment.target, deployment.version_span, is_set);
         diagnostics.extend(diagnostic.map(|diagnostic| diagnostic.owned_by(&deployment.name)));
     }
 }
 
-fn check_version(target: &Target, version_span: Span, is_set: impl Fn(&str) -> bool) -> Option<Diagnostic> {
+fn check_version(
+    model: &Model,
+    target: &Target,
+    version_span: Span,
+    is_set: impl Fn(&str) -> bool,
+) -> Option<Diagnostic> {
     // Without an exact patch release, the servers may already have the fixes.
     if target.versions.first != target.versions.last {
         return None;
     }
     let (engine, release) = (target.engine, target.versions.first);
     let exposure = known_vulnerabilities(engine, release, is_set)?;
-    let title = format!("{} {release} has serious known security holes", engine.title());
+    let title = format!("{} {release} has serious known vulnerabilities", engine.title());
     let mut diagnostic =
         Diagnostic::new(RULE, version_span, title).help(exposure.upgrade_advice(engine, release));
+    // An image has the upstream release, without a distribution's fixes.
+    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+        return Some(summarize(diagnostic, exposure.vulnerabilities));
+    }
     diagnostic.notes.extend(exposure.vulnerabilities.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
     Some(diagnostic.note(exposure.backport_note()))
+}
+
+/// Describes the worst vulnerability, and lists the others.
+fn summarize(diagnostic: Diagnostic, mut vulnerabilities: Vec<&Vulnerability>) -> Diagnostic {
+    // Proven code execution first, then possible code execution.
+    vulnerabilities.sort_by_key(|cve| ["and run code", "run code"].map(|words| !cve.impact.contains(words)));
+    let Some((worst, others)) = vulnerabilities.split_first() else { return diagnostic };
+    let diagnostic = diagnostic.note(format!("{}: {}", worst.id, worst.impact));
+    let ids: Vec<&str> = others.iter().map(|cve| cve.id.as_str()).collect();
+    if ids.is_empty() { diagnostic } else { diagnostic.note(format!("also {}", ids.join(", "))) }
 }

@@ -103,7 +103,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     let mut fixture = Fixture::start(server);
     let run = fixture.drift(&[]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 2 nodes compared\n"), "{}", run.err);
-    assert!(!run.err.contains("security holes"), "{}", run.err);
+    assert!(!run.err.contains("vulnerabilities"), "{}", run.err);
     let spec = std::fs::read_to_string(fixture.spec_path()).unwrap();
     std::fs::write(
         fixture.spec_path(),
@@ -112,7 +112,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
     .unwrap();
     let run = fixture.drift(&[]);
     assert!(
-        run.code == Some(0) && run.err.contains("on 2 nodes has serious known security holes"),
+        run.code == Some(0) && run.err.contains("on 2 nodes has serious known vulnerabilities"),
         "{}",
         run.err
     );
