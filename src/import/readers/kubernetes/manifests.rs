@@ -8,7 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use super::budget::Budget;
 use super::kustomize::Kustomization;
 use super::mark_placeholders;
-use crate::diagnostic::{MappedText, Provenance, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, MappedText, Provenance, Span};
 use crate::import::Loader;
 use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
@@ -78,7 +78,7 @@ impl Manifests {
             let documents = if manifests.kustomization.owns(&input.path) {
                 Vec::new()
             } else if inputs.len() == 1 || mentions_server(input.text.as_str()) {
-                Yaml::parse_or_report(&input.text, &mut loader.diagnostics)
+                parse_or_report(&input.text, loader)
             } else {
                 // Mistakes in the manifests of other programs are not ours to report.
                 Yaml::parse(&input.text).unwrap_or_default()
@@ -141,6 +141,19 @@ impl Manifests {
         self.find(kind, selector["name"].as_str()?, from)?
             .value(selector["key"].as_str()?, selector["key"].span)
     }
+}
+
+/// Masks the line of a syntax error if it may be in a Secret.
+fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
+    let mut errors = Diagnostics::default();
+    let documents = Yaml::parse_or_report(text, &mut errors);
+    if let Some(error) = errors.iter().find_map(Diagnostic::span).filter(|_| text.contains("Secret")) {
+        let source = loader.sources.get(error.source);
+        let line = text.slice(source.line_range(source.line_column(error.start).line));
+        loader.sources.secret_spans.push(line.slice_ref(line.trim()).span());
+    }
+    loader.diagnostics.append(errors);
+    documents
 }
 
 fn config_map_data(map: &Yaml) -> BTreeMap<String, FileEntry> {

@@ -242,6 +242,12 @@ fn what_is_not_read_gives_one_diagnostic() {
 }
 
 #[test]
+fn a_broken_line_of_a_secret_is_masked() {
+    let sources = read("apiVersion: v1\nkind: Secret\nstringData:\n  a: hunter2: x\n").sources;
+    assert_eq!(sources.slice(sources.secret_spans[0]), "a: hunter2: x");
+}
+
+#[test]
 fn quantities_are_parsed_exactly() {
     let parsed = ["1.5Ki", "100m", "2e3", "1M", "1GB", "9e99"].map(super::runtime::milli_units);
     assert_eq!(parsed, [Some(1_536_000), Some(100), Some(2_000_000), Some(1_000_000_000), None, None]);
