@@ -18,7 +18,7 @@ use server::{ServerCheck, ServerResult};
 
 use super::Compiled;
 use crate::diagnostic::{Diagnostic, Sources, Spanned, builtin};
-use crate::import::{ConfigKind, ExistingServer, Stack, Unknown};
+use crate::import::{ConfigKind, ExistingServer, Stack, Unknown, UnknownScope};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
 
@@ -64,11 +64,18 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
     peers::check_together(stack, &checked, today, &mut all.diagnostics);
     let missing_files = stack.diagnostics.iter().filter(|error| error.rule == builtin::MISSING_CONFIG_FILE);
     let missing_files: Vec<_> = missing_files.filter_map(Diagnostic::span).collect();
-    for (index, row) in rows(stack, &checked) {
+    for (index, mut row) in rows(stack, &checked) {
         // A file that is known to be missing has its own error.
         let mut unreported = row.clone();
         unreported.unknowns.retain(|unknown| !missing_files.contains(&unknown.span));
         all.diagnostics.extend(partial::diagnostic(&unreported).map(of_server(index)));
+        // A reader's limit can cut a workload short. The reader has reported that.
+        let span = row.name.span;
+        let limit = stack
+            .diagnostics
+            .iter()
+            .find(|other| other.rule == builtin::PARTLY_CHECKED && other.span() == Some(span));
+        row.unknowns.extend(limit.map(|limit| Unknown::new(UnknownScope::AnySetting, span, &limit.title)));
         all.servers.push(row);
     }
     super::locate::move_to_real_files(&mut all, stack);
