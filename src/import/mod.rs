@@ -4,7 +4,6 @@
 //! ```text
 //! readers/ ──► process/ ──► ExistingServer ──► to_spec/
 //! ```
-#![allow(dead_code)]
 
 pub(crate) mod format;
 pub(crate) mod kind;

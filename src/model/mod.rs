@@ -11,7 +11,6 @@ mod lower;
 mod origin;
 pub(crate) mod peers;
 pub(crate) mod placement;
-#[allow(dead_code)]
 pub mod runtime;
 mod service;
 mod settings;

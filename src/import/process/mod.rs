@@ -13,9 +13,7 @@ pub(super) mod shell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-#[allow(unused_imports)]
 pub(super) use container::{Container, ExecProbe};
-#[allow(unused_imports)]
 pub(super) use filesystem::{FileEntry, FileSystem, LookupError};
 
 use super::Unknown;

@@ -26,12 +26,6 @@ pub(crate) fn set_path_with_span(table: &mut RawTable, path: &[&str], value: Raw
     }
 }
 
-pub(super) fn single_entry_table(key: &str, value: RawValue) -> RawValue {
-    let mut table = RawTable::default();
-    table.set(key, value, Span::default());
-    RawValue::Table(table)
-}
-
 /// A string that has no source location.
 pub(super) fn text_node(text: &str) -> RawNode {
     RawNode { value: RawValue::Text(text.to_owned()), span: Span::default() }
