@@ -3,17 +3,12 @@
 use std::path::Path;
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources};
-use crate::pipeline::example::{check_example, compile_example};
+use crate::pipeline::example::compile_example;
 use crate::spec::{self, FileReader, Spec};
 
 /// Compiles a spec, and returns its diagnostics in source order.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
     compile_example(spec, &[]).diagnostics.into_iter().collect()
-}
-
-/// The diagnostics for the files of existing servers, as `(path, text)`.
-pub(crate) fn check_files(files: &[(&str, &str)]) -> Vec<Diagnostic> {
-    check_example(files).diagnostics.into_iter().collect()
 }
 
 /// The names of the rules that a spec violates, in source order.

@@ -201,7 +201,7 @@ impl fmt::Display for HostedServer<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::check_files;
+    use crate::pipeline::example::check_example;
 
     #[test]
     fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
@@ -240,7 +240,7 @@ mod tests {
             ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
         ] {
             let compose = format!("services:\n  kv: {{image: {image}, {keys}}}\n");
-            let found = check_files(&[("compose.yaml", &compose)]);
+            let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
             let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
             assert_eq!(rules.join(" "), expected, "{compose}");
         }

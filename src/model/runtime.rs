@@ -37,15 +37,11 @@ pub struct Runtime {
     pub ports: Vec<PublishedPort>,
     /// In bytes.
     pub memory_limit: Option<Spanned<u64>>,
-    /// In thousandths of a CPU.
-    pub cpu_limit: Option<Spanned<u64>>,
     /// The hard limit on file descriptors.
     pub open_files_limit: Option<Spanned<u64>>,
     pub mounts: Vec<Mount>,
     /// Set if everything outside `mounts` is read-only.
     pub read_only_root: Option<Span>,
-    /// A name, `UID` or `UID:GID`.
-    pub user: Option<Spanned<String>>,
     pub probes: Vec<Probe>,
     pub unit_type: Option<Spanned<UnitType>>,
     /// The server's working directory at start.

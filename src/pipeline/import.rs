@@ -21,7 +21,7 @@ pub use notes::{Note, Severity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::existing::{check_config_files, stated_release};
+use super::existing::{stated_release, target_for_import};
 use super::{Compiled, compile, compile_layers};
 use crate::diagnostic::{Diagnostics, Sources, Span};
 use crate::import::{
@@ -140,11 +140,8 @@ fn target(
     if let Some(running) = &server.live {
         return Ok(running.target);
     }
-    let checked = check_config_files(sources, server, stated_release(server, release), today);
-    let mut target = first_target(&checked).ok_or_else(|| {
-        let reason = checked.diagnostics.iter().next().map_or("", |diagnostic| &diagnostic.title);
-        format!("cannot import {}: {reason}", server.path().display())
-    })?;
+    let mut target = target_for_import(sources, server, release, today)
+        .map_err(|reason| format!("cannot import {}: {reason}", server.path().display()))?;
     // `check` also allows for modules that a server may have, but does not use.
     let uses_module = |name: &str| {
         let facts = directive(target, name).and_then(|known| known.at(target.versions.last));
@@ -156,13 +153,6 @@ fn target(
         target.build.modules = Modules::NONE;
     }
     Ok(target)
-}
-
-fn first_target(compiled: &Compiled) -> Option<Target> {
-    let model = compiled.model.as_ref()?;
-    let sentinels = model.sentinels.iter().map(|set| set.target);
-    let memcached = model.memcached.iter().map(|deployment| deployment.target);
-    sentinels.chain(model.deployments.iter().map(|deployment| deployment.target)).chain(memcached).next()
 }
 
 /// Compiles a spec that has no text yet.

@@ -80,7 +80,7 @@ pub(crate) fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<
     read_stack_with(&ConfinedReader::for_inputs(paths, policy), paths)
 }
 
-pub(crate) fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
     merge_stacks(discover(reader, paths, &Excludes::default()), reader, paths)
 }
 

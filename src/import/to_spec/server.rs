@@ -80,12 +80,7 @@ impl ServerTables {
     }
 
     /// Unless it is declared, the default user has all permissions.
-    pub(super) fn add_implicit_default_user(
-        &mut self,
-        span: Span,
-        password: Option<RawNode>,
-        target: &Target,
-    ) {
+    fn add_implicit_default_user(&mut self, span: Span, password: Option<RawNode>, target: &Target) {
         if self.users.get("default").is_some() {
             return;
         }
@@ -221,7 +216,7 @@ fn spec_value(
     Some(RawNode { value: RawValue::List(lines.iter().map(node).collect()), span: last_span })
 }
 
-pub(super) fn string_node(text: &str, span: Span) -> RawNode {
+fn string_node(text: &str, span: Span) -> RawNode {
     RawNode { value: RawValue::Text(text.to_owned()), span }
 }
 

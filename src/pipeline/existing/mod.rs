@@ -12,12 +12,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-pub(super) use release::stated_release;
-use release::{Certainty, ReleaseChoice};
+pub(super) use release::{stated_release, target_for_import};
 use server::{ServerCheck, ServerResult};
 
 use super::Compiled;
-use crate::diagnostic::{Diagnostic, Sources, Spanned, builtin};
+use crate::diagnostic::{Diagnostic, Spanned, builtin};
 use crate::import::{ConfigKind, ExistingServer, Stack, Unknown, UnknownScope};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -120,38 +119,4 @@ fn rows(stack: &Stack, checked: &[Copies]) -> BTreeMap<usize, CheckedServer> {
 fn declared_replicas(server: &ExistingServer) -> usize {
     let replicas = server.runtime.as_ref().and_then(|runtime| runtime.replicas);
     replicas.map_or(1, |replicas| replicas.value as usize)
-}
-
-/// Checks one server against `release`, or else against its own, or else against the newest one that accepts it.
-pub(super) fn check_config_files(
-    sources: &Sources,
-    server: &ExistingServer,
-    release: Option<Release>,
-    today: Date,
-) -> Compiled {
-    let release = release.or_else(|| stated_release(server, None));
-    let release = release.unwrap_or_else(|| ServerCheck::new(sources, server, today).best_fitting_release());
-    compile_for_release(sources, server, release, today)
-}
-
-/// The model and findings of one server. Spans are not resolved.
-pub(super) fn compile_for_release(
-    sources: &Sources,
-    server: &ExistingServer,
-    release: Release,
-    today: Date,
-) -> Compiled {
-    let choice = ReleaseChoice { release, certainty: Certainty::Stated };
-    let result = ServerCheck::new(sources, server, today).run(choice);
-    let row = result.row(server);
-    let ServerResult { mut diagnostics, model, password_spans, .. } = result;
-    diagnostics.extend(partial::diagnostic(&row));
-    Compiled {
-        sources: sources.clone(),
-        diagnostics: super::merge_duplicates(diagnostics),
-        model,
-        password_spans,
-        servers: vec![row],
-        ..Compiled::default()
-    }
 }

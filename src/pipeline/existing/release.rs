@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::server::{ServerCheck, ServerResult};
-use crate::diagnostic::{Diagnostic, Level, builtin};
+use crate::diagnostic::{Diagnostic, Level, Sources, builtin};
 use crate::import::{ConfigKind, ExistingServer, Unknown, UnknownScope};
-use crate::servers::catalog::{Engine, MinorVersion, Release, VersionRange, supported_minors};
+use crate::servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
+use crate::spec::Date;
 
 #[derive(Clone, Copy)]
 pub(super) struct ReleaseChoice {
@@ -45,6 +46,21 @@ pub(in crate::pipeline) fn stated_release(
         (_, Some(Engine::Valkey)) if requested.engine == Engine::Redis => as_engine(Engine::Valkey),
         _ => Some(requested),
     }
+}
+
+/// The target for the stated release, or else for the most likely minor version with the fewest errors.
+pub(in crate::pipeline) fn target_for_import(
+    sources: &Sources,
+    server: &ExistingServer,
+    requested: Option<Release>,
+    today: Date,
+) -> Result<Target, String> {
+    let check = ServerCheck::new(sources, server, today);
+    let release = stated_release(server, requested).unwrap_or_else(|| {
+        let best = check.run_best(&Candidates::new(server).all(), Certainty::Assumed).choice.release;
+        minor(best).map_or(best, |minor| Release { versions: minor.range, ..best })
+    });
+    unsupported_error(release, server).map_or_else(|| Ok(check.target(release)), |error| Err(error.title))
 }
 
 fn minor(release: Release) -> Option<&'static MinorVersion> {
@@ -135,12 +151,6 @@ impl ServerCheck<'_> {
             }
             (None, None) => self.run_current(),
         }
-    }
-
-    /// The most likely minor version among those with the fewest errors.
-    pub(super) fn best_fitting_release(&self) -> Release {
-        let release = self.run_best(&Candidates::new(self.server).all(), Certainty::Assumed).choice.release;
-        minor(release).map_or(release, |minor| Release { versions: minor.range, ..release })
     }
 
     /// An error stays an error if an older release accepts the file, but its help names that release.

@@ -97,7 +97,7 @@ impl ConfidentialValues {
 /// paths by now, so only their source text shows it.
 fn has_variable_runtime(server: &ExistingServer, spans: &[Span], sources: &Sources) -> bool {
     let Some(runtime) = &server.runtime else { return false };
-    let limits = [runtime.memory_limit, runtime.cpu_limit, runtime.open_files_limit].into_iter().flatten();
+    let limits = [runtime.memory_limit, runtime.open_files_limit].into_iter().flatten();
     // The volumes that an image declares are located at its name.
     let is_image = |span| runtime.image.is_some_and(|image| image.span == span);
     let ports = runtime.ports.iter().map(|port| port.span);

@@ -45,12 +45,8 @@ pub struct Image {
     pub entrypoint: Option<String>,
     pub command: String,
     pub working_dir: Option<PathBuf>,
-    /// Where users are meant to mount a volume.
-    pub data_dir: Option<PathBuf>,
     /// Docker mounts an anonymous volume here.
     pub volume: Option<PathBuf>,
-    /// The server's user, if the image's entrypoint starts it.
-    pub uid: Option<u32>,
     /// Directives that are patched into the binary, so they apply with any command or file.
     pub compiled_defaults: Option<String>,
     pub modules_since: Option<Version>,

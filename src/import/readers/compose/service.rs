@@ -163,9 +163,6 @@ fn set_command(service: &Yaml, container: &mut Container) {
     if let Some(dir) = service["working_dir"].as_str() {
         container.working_dir = Some(dir.into());
     }
-    if let Some(user) = service["user"].text().filter(|user| !user.is_empty()) {
-        container.runtime.user = Some(dockerfile::printable_user(user));
-    }
 }
 
 fn arguments(command: &Yaml, unknowns: &mut Vec<Unknown>) -> Option<Vec<MappedText>> {
@@ -202,7 +199,6 @@ fn set_limits(service: &Yaml, container: &mut Container) {
         container.unknowns.push(Unknown::new(UnknownScope::Runtime, memory.span(), reason));
     }
     runtime.memory_limit = parse(memory, parse_bytes);
-    runtime.cpu_limit = parse(limits["cpus"].text().or(service["cpus"].text()), |cpus| scale(cpus, 1000.0));
     let open_files = service["ulimits"]["nofile"].shorthand_for("hard").text();
     runtime.open_files_limit = parse(open_files, |count| count.parse().ok());
     let replicas = service["deploy"]["replicas"].text().or(service["scale"].text());

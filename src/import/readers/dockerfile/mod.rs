@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use stage::Builder;
 
 use super::variables::{Budget, LimitExceeded};
-use crate::diagnostic::{MappedText, Provenance, Span, Spanned};
+use crate::diagnostic::{MappedText, Span};
 use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
 use crate::import::process::Container;
@@ -94,15 +94,4 @@ impl Build {
 pub(super) fn shell_command(script: &MappedText) -> Vec<MappedText> {
     let start = script.span().shrink_to_start();
     vec![MappedText::derived("/bin/sh", start), MappedText::derived("-c", start), script.clone()]
-}
-
-/// Rules print the user, so one from an env file is replaced by a placeholder.
-pub(super) fn printable_user(user: &MappedText) -> Spanned<String> {
-    let is_root = matches!(user.split(':').next(), Some("0" | "root"));
-    let name = match user.has(Provenance::Confidential) {
-        true if is_root => "root",
-        true => "${user}",
-        false => user.as_str(),
-    };
-    Spanned::new(name.to_owned(), user.span())
 }

@@ -11,7 +11,7 @@ use parse_dockerfile::{
 
 use super::copy::Destination;
 use super::heredoc::Heredocs;
-use super::{Build, printable_user, shell_command};
+use super::{Build, shell_command};
 use crate::diagnostic::{MappedText, Span};
 use crate::import::loader::normalize;
 use crate::import::process::{Container, ExecProbe, FileEntry, shell};
@@ -118,9 +118,6 @@ impl<'a> Builder<'a> {
             }
             Instruction::Workdir(dir) => {
                 self.stage.container.working_dir = Some(self.absolute(&self.word(&dir.arguments)?, loader)?);
-            }
-            Instruction::User(user) => {
-                self.stage.container.runtime.user = Some(printable_user(&self.word(&user.arguments)?))
             }
             Instruction::Volume(volume) => match &volume.arguments {
                 JsonOrStringArray::Json(paths) => self.add_volumes(&paths.value)?,

@@ -17,15 +17,12 @@ const PROBES: [(&str, ProbeKind); 3] = [
 
 impl Pod<'_> {
     pub(super) fn runtime(&self, container: &Yaml) -> Runtime {
-        let security = &container["securityContext"];
-        let read_only = &security["readOnlyRootFilesystem"];
-        let user = security["runAsUser"].text().or(self.spec["securityContext"]["runAsUser"].text());
+        let read_only = &container["securityContext"]["readOnlyRootFilesystem"];
         Runtime {
             workload: Some(Spanned::new(self.kind, self.workload.yaml["kind"].span)),
             replicas: self.replicas(),
             network: self.network_mode(),
             read_only_root: read_only.is_true().then_some(read_only.span),
-            user: user.map(|user| Spanned::new(user.as_str().to_owned(), user.span())),
             ..with_limits(&container["resources"])
         }
     }
@@ -53,17 +50,13 @@ impl Pod<'_> {
     }
 }
 
-/// A runtime with the limits of a `resources` field. Zero means no limit.
+/// A runtime with the memory limit of a `resources` field. Zero means no limit.
 pub(super) fn with_limits(resources: &Yaml) -> Runtime {
-    let limit = |name: &str, divisor: u64| {
-        let limit = &resources["limits"][name];
-        let value = milli_units(limit.as_str()?).filter(|value| *value > 0)?;
-        Some(Spanned::new(value.div_ceil(divisor), limit.span))
-    };
+    let limit = &resources["limits"]["memory"];
+    let millibytes = limit.as_str().and_then(milli_units).filter(|value| *value > 0);
     Runtime {
         platform: Platform::Kubernetes,
-        memory_limit: limit("memory", 1000),
-        cpu_limit: limit("cpu", 1),
+        memory_limit: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
         ..Runtime::default()
     }
 }

@@ -31,7 +31,6 @@ impl Unit {
                 .map(|flag| Spanned::new(NetworkMode::Disabled, flag.span)),
             memory_limit: number("MemoryMax").or_else(|| number("MemoryLimit")),
             open_files_limit: number("LimitNOFILE"),
-            user: self.last("User").map(|user| Spanned::new(user.value.to_string(), user.span)),
             unit_type: Some(self.unit_type().unwrap_or(Spanned::new(UnitType::Simple, exec_start))),
             ..Runtime::default()
         };

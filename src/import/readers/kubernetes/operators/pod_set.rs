@@ -164,7 +164,7 @@ impl<'a> PodSet<'a> {
         network::dns_names(&format!("{}-{ordinal}.{}", self.workload, self.service), self.resource)
     }
 
-    pub(super) fn first_pod(&self) -> MappedText {
+    fn first_pod(&self) -> MappedText {
         self.resource.name.with_text(&self.addresses(0)[0])
     }
 
