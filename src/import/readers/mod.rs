@@ -29,3 +29,18 @@ pub(super) fn read(
         InputFormat::Conf => conf::read(inputs, loader),
     }
 }
+
+/// Reads `1.5g`, `1GB` and `1GiB` as powers of 1024. `None` for zero and negative numbers, which mean unlimited.
+fn parse_binary_size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let unit = unit.trim_end_matches(['i', 'I', 'b', 'B']);
+    let power = ["", "k", "m", "g", "t"].iter().position(|known| known.eq_ignore_ascii_case(unit))?;
+    scale_decimal(number.trim_end(), 1 << (10 * power)).filter(|bytes| *bytes > 0)
+}
+
+/// Multiplies a number such as `1.5` exactly, and rounds up.
+fn scale_decimal(number: &str, factor: u128) -> Option<u64> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let scaled = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(factor)?;
+    scaled.div_ceil(10_u128.checked_pow(fraction.len().try_into().ok()?)?).try_into().ok()
+}

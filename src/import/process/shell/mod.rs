@@ -70,6 +70,15 @@ pub(in crate::import) fn trace(
 /// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a
 /// quote is not closed. As in Compose, `$(…)` stays in one word, and `\n` and `\t` are control characters.
 pub(crate) fn split_words(line: &MappedText) -> Option<Vec<MappedText>> {
+    split_until(line, "")
+}
+
+/// Like [`split_words`], but Compose drops everything from the first unquoted operator on (mattn/go-shellwords).
+pub(crate) fn split_compose_command(line: &MappedText) -> Option<Vec<MappedText>> {
+    split_until(line, ";&|<>")
+}
+
+fn split_until(line: &MappedText, operators: &str) -> Option<Vec<MappedText>> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<MappedText>, None);
     let (mut chars, mut in_substitution) = (line.char_indices(), false);
     while let Some((index, c)) = chars.next() {
@@ -83,6 +92,11 @@ pub(crate) fn split_words(line: &MappedText) -> Option<Vec<MappedText>> {
                 word.get_or_insert_with(|| line.slice(index..index + 2).with_text(""));
             }
             _ if quote == Some(c) => quote = None,
+            (_, None) if !in_substitution && operators.contains(c) => {
+                // The file descriptor in `2>&1`.
+                word.take_if(|word| c == '>' && word.parse::<u8>().is_ok());
+                break;
+            }
             (' ' | '\t' | '\r' | '\n', None) if !in_substitution => words.extend(word.take()),
             ('\\', None | Some('"')) => word.get_or_insert_default().push(&match chars.next()? {
                 (_, 'n' | 't') => text::unescape(&line.slice(index..index + 2)),

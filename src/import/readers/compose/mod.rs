@@ -1,7 +1,6 @@
 //! Compose projects. `project` merges the files into one definition per service, and `service` turns that into a
 //! container. Services of all profiles are read.
 
-mod command;
 mod dotenv;
 mod grouping;
 mod merge;

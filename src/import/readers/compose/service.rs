@@ -6,8 +6,9 @@ use super::mounts::Mounts;
 use super::network::{self, Links};
 use super::project::{Project, Service};
 use crate::diagnostic::{MappedText, Provenance, Spanned};
-use crate::import::process::{Container, Environment, ExecProbe};
+use crate::import::process::{Container, Environment, ExecProbe, shell};
 use crate::import::readers::dockerfile::{self, Build};
+use crate::import::readers::parse_binary_size;
 use crate::import::readers::variables::{LimitExceeded, VALUE_OVERHEAD_BYTES};
 use crate::import::yaml::Yaml;
 use crate::import::{FileKind, Loader, ReadError, Unknown, UnknownScope};
@@ -170,7 +171,7 @@ fn arguments(command: &Yaml, unknowns: &mut Vec<Unknown>) -> Option<Vec<MappedTe
         return (!command.is_null())
             .then(|| command.items().iter().filter_map(Yaml::text).cloned().collect());
     };
-    let words = super::command::split(line);
+    let words = shell::split_compose_command(line);
     if words.is_none() {
         let span = command.span.shrink_to_start();
         unknowns.push(Unknown::new(UnknownScope::AnySetting, span, "its command has an unclosed quote"));
@@ -198,7 +199,7 @@ fn set_limits(service: &Yaml, container: &mut Container) {
         let reason = "its memory limit depends on a variable";
         container.unknowns.push(Unknown::new(UnknownScope::Runtime, memory.span(), reason));
     }
-    runtime.memory_limit = parse(memory, parse_bytes);
+    runtime.memory_limit = parse(memory, parse_binary_size);
     let open_files = service["ulimits"]["nofile"].shorthand_for("hard").text();
     runtime.open_files_limit = parse(open_files, |count| count.parse().ok());
     let replicas = service["deploy"]["replicas"].text().or(service["scale"].text());
@@ -208,19 +209,4 @@ fn set_limits(service: &Yaml, container: &mut Container) {
 
 fn parse<T>(text: Option<&MappedText>, parser: impl Fn(&str) -> Option<T>) -> Option<Spanned<T>> {
     text.and_then(|text| Some(Spanned::new(parser(text)?, text.span())))
-}
-
-/// Docker reads `1g`, `1GB` and `1GiB` all as powers of 1024.
-fn parse_bytes(text: &str) -> Option<u64> {
-    let text = text.to_ascii_lowercase();
-    let text = text.trim_end_matches(['i', 'b']);
-    let with_unit = "kmgt".chars().zip(1..).find_map(|(unit, power)| Some((text.strip_suffix(unit)?, power)));
-    let (number, power) = with_unit.unwrap_or((text, 0));
-    scale(number.trim_end(), 1024_f64.powi(power))
-}
-
-/// `None` for zero and negative numbers, which mean unlimited.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
-fn scale(number: &str, factor: f64) -> Option<u64> {
-    Some((number.parse::<f64>().ok()? * factor) as u64).filter(|scaled| *scaled > 0)
 }

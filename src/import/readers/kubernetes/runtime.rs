@@ -6,6 +6,7 @@ use super::network::container_port;
 use super::pod::Pod;
 use crate::diagnostic::Spanned;
 use crate::import::process::{Container, ExecProbe};
+use crate::import::readers::scale_decimal;
 use crate::import::yaml::Yaml;
 use crate::model::runtime::{Platform, Probe, ProbeAction, ProbeKind, Runtime};
 
@@ -88,7 +89,5 @@ pub(super) fn milli_units(quantity: &str) -> Option<u64> {
             .or_else(|| 10_u128.checked_pow(suffix.strip_prefix(['e', 'E'])?.parse().ok()?))?
             .checked_mul(1000)?,
     };
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let scaled = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(factor)?;
-    scaled.div_ceil(10_u128.checked_pow(fraction.len().try_into().ok()?)?).try_into().ok()
+    scale_decimal(digits, factor)
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::unit::Unit;
 use crate::diagnostic::{Span, Spanned};
+use crate::import::readers::parse_binary_size;
 use crate::model::runtime::{Mount, NetworkMode, Platform, Runtime, Storage, UnitType};
 
 /// Each key with the directory that its paths are relative to.
@@ -93,10 +94,7 @@ impl Unit {
 
 /// `512M`, or the hard limit of `SOFT:HARD`. `None` for `infinity` and percentages.
 fn parse_limit(text: &str) -> Option<u64> {
-    let text = text.rsplit(':').next()?;
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let power = ["", "K", "M", "G", "T"].iter().position(|known| *known == unit)?;
-    let decimals = number.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    let scaled = number.replace('.', "").parse::<u64>().ok()?.checked_mul(1 << (10 * power))?;
-    Some(scaled / 10u64.checked_pow(decimals.try_into().ok()?)?)
+    // systemd ignores a line with `512m` or `512MB`.
+    let is_valid = text.ends_with(|c: char| c.is_ascii_digit() || "KMGT".contains(c));
+    text.rsplit(':').next().filter(|_| is_valid).and_then(parse_binary_size)
 }
