@@ -1,11 +1,12 @@
 //! What every reader gets, and what it returns.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use super::format::code_lines;
 use super::{ExistingServer, InputFormat, readers};
 use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
+pub(crate) use crate::spec::normalize;
 use crate::spec::{FileReader, MemoryFiles};
 
 /// Servers whose files belong together, such as those of one Compose project.
@@ -139,21 +140,6 @@ impl<'a> Loader<'a> {
     pub(crate) fn finish(self, servers: Vec<ExistingServer>) -> Stack {
         Stack { sources: self.sources, servers, diagnostics: self.diagnostics }
     }
-}
-
-/// Removes `.` and `..` without looking at the file system.
-pub(crate) fn normalize(path: &Path) -> PathBuf {
-    let mut normalized = PathBuf::new();
-    for component in path.components() {
-        match component {
-            Component::CurDir => {}
-            Component::ParentDir if normalized.file_name().is_some() || normalized.has_root() => {
-                normalized.pop();
-            }
-            _ => normalized.push(component),
-        }
-    }
-    normalized
 }
 
 impl RepositoryFiles for MemoryFiles {

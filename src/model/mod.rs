@@ -33,4 +33,4 @@ pub use topology::{
     Deployment, Memcached, Model, Node, NodeId, SentinelSet, Shard, ShardId, SlotRange, Slots, Tls, Topology,
     User,
 };
-pub(crate) use topology::{Host, HostId, Login, Monitor, Sentinel, ShardMember};
+pub(crate) use topology::{Host, HostId, Login, Monitor, Sentinel, ShardMember, is_loopback};

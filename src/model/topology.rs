@@ -102,8 +102,12 @@ impl Host {
     }
 
     pub fn is_loopback(&self) -> bool {
-        self.address.value == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
+        is_loopback(&self.address)
     }
+}
+
+pub(crate) fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// The name of a node and of its output directory: the host's name, or `HOST-PORT` in clusters and if a deployment

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::decode_file;
-use super::load::{self, FileReader, Layers, normalize_path, unreadable_help};
+use super::load::{self, FileReader, Layers, normalize, unreadable_help};
 use super::records::{FactsSpec, Spec};
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
@@ -16,7 +16,7 @@ pub(crate) fn read_facts(
 ) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
-        let path = normalize_path(&layer.join(&name.value));
+        let path = normalize(&layer.join(&name.value));
         let diagnostics_before = diagnostics.len();
         match load::read(&path, reader, &mut layers.sources) {
             Err(reason) => {

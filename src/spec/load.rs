@@ -139,13 +139,13 @@ impl Loader<'_> {
             Ok(table) => table,
             Err(error) => {
                 self.layers.has_syntax_error = true;
-                self.merged.insert(normalize_path(path));
+                self.merged.insert(normalize(path));
                 return self.diagnostics.push(*error);
             }
         };
         extract_unset(&mut table, self.diagnostics);
 
-        self.stack.push((normalize_path(path), None));
+        self.stack.push((normalize(path), None));
         for (base, span) in self.take_extended_paths(&mut table) {
             self.load_base(path, &base, span);
         }
@@ -202,7 +202,7 @@ impl Loader<'_> {
     }
 
     fn load_base(&mut self, from: &Path, base: &str, span: Span) {
-        let path = normalize_path(&from.parent().unwrap_or(Path::new("")).join(base));
+        let path = normalize(&from.parent().unwrap_or(Path::new("")).join(base));
         if let Some(start) = self.stack.iter().position(|(ancestor, _)| *ancestor == path) {
             return self.report_cycle(start, &path, span);
         }
@@ -248,12 +248,12 @@ impl Loader<'_> {
 }
 
 /// The path without `.` and, as far as possible without reading the disk, without `..`.
-pub(super) fn normalize_path(path: &Path) -> PathBuf {
+pub(crate) fn normalize(path: &Path) -> PathBuf {
     let mut out = PathBuf::new();
     for component in path.components() {
         match component {
             Component::CurDir => {}
-            Component::ParentDir if matches!(out.components().next_back(), Some(Component::Normal(_))) => {
+            Component::ParentDir if out.file_name().is_some() || out.has_root() => {
                 out.pop();
             }
             other => out.push(other),

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::Spec;
-use super::load::{self, FileReader, Layers, normalize_path, unreadable_help};
+use super::load::{self, FileReader, Layers, normalize, unreadable_help};
 use crate::diagnostic::{Diagnostic, Diagnostics, SourceId, Span, Spanned, builtin};
 
 /// The extension of templates. Other files in the directory are ignored.
@@ -54,7 +54,7 @@ pub(crate) fn read_templates(
 ) {
     let Some(declared) = &spec.templates else { return };
     let layer = Path::new(&layers.sources.get(declared.span.source).name).parent().unwrap_or(Path::new(""));
-    let dir = normalize_path(&layer.join(&declared.value));
+    let dir = normalize(&layer.join(&declared.value));
     let mut templates = TemplateDir { path: Some(declared.clone()), ..TemplateDir::default() };
     match reader.list(if dir.as_os_str().is_empty() { Path::new(".") } else { &dir }) {
         Err(reason) => {

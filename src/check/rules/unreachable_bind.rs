@@ -1,7 +1,6 @@
 //! Detects servers that peers on other machines cannot reach because of a loopback address.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use crate::check::failover::monitored_deployments;
 use crate::check::rule;
@@ -119,9 +118,7 @@ fn loopback_host_diagnostic(
 
 /// Whether an address is a loopback one, with or without the dash that makes it optional.
 fn is_loopback(address: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(address);
-    let text = text.trim_start_matches('-');
-    text == "localhost" || text.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    crate::model::is_loopback(String::from_utf8_lossy(address).trim_start_matches('-'))
 }
 
 /// The same for a connection between two existing servers.

@@ -3,11 +3,12 @@
 use super::{ExecProbe, Process, shell};
 use crate::diagnostic::MappedText;
 use crate::import::Loader;
+use crate::model::is_loopback;
 use crate::model::runtime::{Probe, ProbeAction};
 
 const DEFAULT_PORT: u16 = 6379;
 const PASSWORD_VARIABLES: [&str; 2] = ["REDISCLI_AUTH", "VALKEYCLI_AUTH"];
-const LOCAL_HOSTS: [&str; 5] = ["localhost", "127.0.0.1", "::1", "${hostname}", "${HOSTNAME}"];
+const OWN_HOSTNAMES: [&str; 2] = ["${hostname}", "${HOSTNAME}"];
 
 impl ExecProbe {
     /// `None` unless it makes exactly one call, to its own container, and fails if that cannot connect.
@@ -48,7 +49,9 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
     let mut logs_in = PASSWORD_VARIABLES.iter().any(|name| call.env.read(name).is_some());
     let (mut port, mut uses_tls) = (DEFAULT_PORT, false);
     let is_local = |host: &str| {
-        LOCAL_HOSTS.contains(&host) || addresses.iter().any(|own| own.split('.').next() == Some(host))
+        is_loopback(host)
+            || OWN_HOSTNAMES.contains(&host)
+            || addresses.iter().any(|own| own.split('.').next() == Some(host))
     };
     let mut args = call.args.iter().skip(1);
     // Options after the command are sent to the server as its arguments.

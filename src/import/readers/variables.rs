@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::diagnostic::{Diagnostic, MappedText, Provenance, Span, builtin};
+use crate::import::is_name_char;
 
 /// Limits nested defaults, and chains of `extends` and `include`.
 pub(super) const MAX_DEPTH: usize = 30;
@@ -121,8 +122,8 @@ impl Variables {
     }
 }
 
-fn name_length(text: &str) -> usize {
-    text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len())
+pub(super) fn name_length(text: &str) -> usize {
+    text.find(|c| !is_name_char(c)).unwrap_or(text.len())
 }
 
 /// The length of the `$NAME` or `${…}` at the start of the text.

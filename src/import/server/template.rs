@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::diagnostic::MappedText;
+use crate::import::is_name_char;
 
 /// The second group has forms that could be part of a password, so they only count at the start of a word.
 static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| {
@@ -36,8 +37,6 @@ pub(in crate::import) fn mark_placeholders(text: &MappedText, reserved: &[char])
 /// `port` in `{{ redis.port | default(6379) }}` or `${port:-6379}`.
 fn variable_name(placeholder: &str) -> &str {
     let expression = placeholder.split(['|', ':']).next().unwrap_or_default();
-    let mut names = expression
-        .rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_')
-        .map(|name| name.trim_matches('_'));
+    let mut names = expression.rsplit(|c| !is_name_char(c)).map(|name| name.trim_matches('_'));
     names.find(|name| name.starts_with(char::is_alphabetic)).unwrap_or("VALUE")
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::instance::ImportedInstance;
+use crate::model::is_loopback;
 use crate::model::runtime::{NetworkMode, Platform};
 
 /// The name under which a container reaches the published ports of its host.
@@ -23,10 +24,6 @@ pub(crate) fn find_server(
         Some((Reverse(server.match_length(client, host, port)?), server.replica_of.is_some(), index))
     });
     matches.min().map(|(.., index)| index)
-}
-
-pub(super) fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// False for placeholders and URLs.

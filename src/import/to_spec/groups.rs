@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ConfigKind;
-use super::addresses::{find_server, is_address, is_loopback};
+use super::addresses::{find_server, is_address};
 use super::instance::ImportedInstance;
 use super::names::{common_name, deployment_name, unique_name};
 use crate::import::server::sanitize_name;
+use crate::model::is_loopback;
 use crate::model::runtime::Platform;
 use crate::spec::TopologyKind;
 

@@ -5,11 +5,12 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use super::SpecDraft;
-use super::addresses::{is_address, is_loopback};
+use super::addresses::is_address;
 use super::instance::ImportedInstance;
 use super::names::{deployment_name, unique_name};
 use super::tables::set_path;
 use crate::import::server::sanitize_name;
+use crate::model::is_loopback;
 use crate::servers::value::format_size;
 use crate::spec::raw::RawValue;
 

@@ -1,12 +1,11 @@
 //! One existing server, as other servers see it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::path::Path;
 
 use crate::diagnostic::{Span, Spanned};
 use crate::model::runtime::{NetworkMode, Platform, Runtime};
-use crate::model::{Deployment, EffectiveConfig, Model, Monitor, Node, Topology};
+use crate::model::{Deployment, EffectiveConfig, Model, Monitor, Node, Topology, is_loopback};
 use crate::servers::value::Value;
 
 #[derive(Debug, Clone)]
@@ -37,7 +36,7 @@ pub(crate) struct Address {
 
 impl Address {
     pub(crate) fn is_loopback(&self) -> bool {
-        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+        is_loopback(&self.host)
     }
 }
 

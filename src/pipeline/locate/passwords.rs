@@ -5,6 +5,7 @@
 
 use crate::diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
 use crate::import::format::code_lines;
+use crate::import::is_name_char;
 use crate::spec::is_env_var;
 use crate::spec::secrets::{is_secret_directive, mentions_secret, secret_spans_in_conf};
 
@@ -57,10 +58,6 @@ fn without_reference(value: &str) -> Option<&str> {
     let name = reference.trim_matches(['(', ')']);
     let is_variable = is_env_var(name) && !name.contains(char::is_lowercase);
     (!is_variable && !reference.starts_with("(cat ")).then_some(value)
-}
-
-fn is_name_char(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
 }
 
 fn is_secret_name(name: &str) -> bool {

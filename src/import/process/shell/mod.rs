@@ -21,6 +21,8 @@ mod utilities;
 mod word;
 
 use self::state::Interpreter;
+pub(crate) use self::text::join_words;
+pub(crate) use self::word::is_name_char;
 use super::Process;
 use crate::diagnostic::{MappedText, Span};
 use crate::import::{Loader, Unknown};

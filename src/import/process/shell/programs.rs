@@ -10,6 +10,7 @@ use super::state::{Binding, Call, Interpreter, STEP, Status, add_unknowns};
 use super::text::{base_name, has_flag, printable, quoted, strs, words};
 use crate::diagnostic::MappedText;
 use crate::import::{FileKind, Unknown, UnknownScope};
+use crate::model::is_loopback;
 
 const SHELLS: &[&str] = &["sh", "bash", "ash", "dash"];
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -228,9 +229,7 @@ impl Interpreter<'_, '_> {
     /// Looks for commands that reconfigure a local server, in the arguments and the input of `redis-cli`.
     fn note_remote_changes(&mut self, args: &[MappedText]) {
         let host = args.iter().skip_while(|arg| arg.as_str() != "-h").nth(1).and_then(MappedText::known);
-        if host.is_some_and(|host| {
-            !["localhost", "127.0.0.1", "::1", self.value("HOSTNAME").as_str()].contains(&host)
-        }) {
+        if host.is_some_and(|host| !is_loopback(host) && host != self.value("HOSTNAME").as_str()) {
             return;
         }
         let input = self.stdin.clone().unwrap_or_default().text;

@@ -11,7 +11,7 @@ pub(super) fn words(text: &MappedText) -> Vec<MappedText> {
     text.split_whitespace().map(|word| text.slice_ref(word)).collect()
 }
 
-pub(super) fn join_words(words: &[MappedText], separator: &str) -> MappedText {
+pub(crate) fn join_words(words: &[MappedText], separator: &str) -> MappedText {
     let mut joined = words.first().cloned().unwrap_or_default();
     for word in words.iter().skip(1) {
         joined.push_str(separator);

@@ -64,7 +64,8 @@ impl Word {
     }
 }
 
-pub(super) fn is_name_char(c: char) -> bool {
+/// Whether it can be part of a variable's name.
+pub(crate) fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 

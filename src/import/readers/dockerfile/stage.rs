@@ -165,7 +165,7 @@ impl<'a> Builder<'a> {
             word.split_once('=').map(|(name, value)| (word.slice_ref(name), word.slice_ref(value)))
         };
         let assignments = match words.as_slice() {
-            [name, value @ ..] if !name.contains('=') => vec![(name.clone(), join(value))],
+            [name, value @ ..] if !name.contains('=') => vec![(name.clone(), shell::join_words(value, " "))],
             _ => words.iter().filter_map(split).collect(),
         };
         for (name, value) in assignments {
@@ -305,14 +305,8 @@ impl<'a> Builder<'a> {
     }
 
     fn word(&self, string: &UnescapedString<'_>) -> Result<MappedText, LimitExceeded> {
-        Ok(join(&self.words(string)?))
+        Ok(shell::join_words(&self.words(string)?, " "))
     }
-}
-
-fn join(words: &[MappedText]) -> MappedText {
-    let separated =
-        words.iter().flat_map(|word| [MappedText::derived(" ", word.span().shrink_to_start()), word.clone()]);
-    separated.skip(1).collect()
 }
 
 /// Docker removes line continuations, and the comments between them, before a shell sees the command.

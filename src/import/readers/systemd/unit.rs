@@ -3,6 +3,7 @@
 
 use crate::diagnostic::{MappedText, Span};
 use crate::import::process::{Environment, shell};
+use crate::import::readers::variables::name_length;
 use crate::import::server::mark_placeholders;
 
 /// The usual `ARG_MAX`. It keeps repeated variables from using unbounded memory.
@@ -123,10 +124,6 @@ pub(super) fn command_args(line: &MappedText, env: &mut Environment) -> Option<V
 
 fn is_set_by_systemd(name: &str) -> bool {
     matches!(name, "HOME" | "USER" | "LOGNAME" | "PATH") || name.ends_with("_DIRECTORY")
-}
-
-fn name_length(text: &str) -> usize {
-    text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len())
 }
 
 /// Expands what follows each `marker`, unless it is doubled. `expand` gets the text after the marker and a way to locate
