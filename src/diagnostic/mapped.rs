@@ -113,7 +113,7 @@ impl MappedText {
         }
     }
 
-    /// Appends punctuation that nobody wrote, such as a separator. It is located at the end of the previous part.
+    /// Appends generated punctuation, such as a separator. It is located at the end of the previous part.
     pub fn push_str(&mut self, text: &str) {
         let last = self.segments.last().map(|segment| segment.origin).unwrap_or_default();
         self.push(&Self::derived(text, Span { start: last.end, ..last }));
@@ -139,6 +139,11 @@ impl MappedText {
             Some(start) if start + part.len() <= self.len() => self.slice(start..start + part.len()),
             _ => self.with_text(part),
         }
+    }
+
+    /// Like [`str::split_once`].
+    pub(crate) fn split_pair(&self, separator: char) -> Option<(Self, Self)> {
+        self.split_once(separator).map(|(before, after)| (self.slice_ref(before), self.slice_ref(after)))
     }
 
     /// Text that was computed from this one. It stays confidential or unknown.
@@ -242,7 +247,7 @@ mod tests {
     fn file(text: &str) -> (Sources, MappedText) {
         let mut sources = Sources::default();
         let id = sources.add("a", text);
-        let mapped = sources.mapped(Sources::span(id, 0..text.len()));
+        let mapped = sources.mapped_source(id);
         (sources, mapped)
     }
 

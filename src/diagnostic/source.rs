@@ -184,6 +184,11 @@ impl Sources {
         }
     }
 
+    /// The whole text of a source.
+    pub(crate) fn mapped_source(&self, id: SourceId) -> MappedText {
+        self.mapped(Self::span(id, 0..self.get(id).text.len()))
+    }
+
     /// Where the text at a span was written. A span in a real file stays as it is.
     pub(crate) fn resolve(&self, span: Span) -> Span {
         self.get(span.source).map.as_ref().map_or(span, |map| map.slice(span.range()).span())

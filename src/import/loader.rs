@@ -110,7 +110,7 @@ impl<'a> Loader<'a> {
         let path = normalize(path);
         let text = self.loaded.entry(path.clone()).or_insert_with(|| {
             let id = self.sources.add_with_syntax(path.to_string_lossy(), text, Syntax::RedisConf);
-            self.sources.mapped(Sources::span(id, 0..text.len()))
+            self.sources.mapped_source(id)
         });
         InputFile { text: text.clone(), path }
     }

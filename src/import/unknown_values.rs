@@ -27,10 +27,11 @@ impl ExistingServer {
     pub(crate) fn unknown_values(&self, sources: &Sources) -> Vec<Unknown> {
         let acl_file =
             self.acl_file.as_ref().map(|(id, _)| (*id, ConfDoc::parse(sources.get(*id).text.as_str())));
-        let docs =
-            self.docs.iter().chain(&acl_file).filter(|(id, doc)| {
-                placeholder(sources, Sources::span(*id, 0..doc.to_bytes().len())).is_some()
-            });
+        let docs = self
+            .docs
+            .iter()
+            .chain(&acl_file)
+            .filter(|(id, _)| sources.mapped_source(*id).has(Provenance::Unknown));
         docs.flat_map(|(id, doc)| {
             doc.directives().filter_map(|(_, line)| self.unknown_value(sources, *id, line))
         })

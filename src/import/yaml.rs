@@ -256,7 +256,7 @@ mod tests {
     fn parse(text: &str) -> (Result<Vec<Yaml>, YamlError>, Sources) {
         let mut sources = Sources::default();
         let id = sources.add("a.yaml", text);
-        (Yaml::parse(&sources.mapped(Sources::span(id, 0..text.len()))), sources)
+        (Yaml::parse(&sources.mapped_source(id)), sources)
     }
 
     #[test]

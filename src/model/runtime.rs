@@ -155,6 +155,13 @@ pub struct Mount {
     pub span: Span,
 }
 
+impl Mount {
+    /// A writable directory that no other server uses.
+    pub(crate) fn new(path: PathBuf, storage: Storage, span: Span) -> Self {
+        Mount { path, storage, is_read_only: false, is_single_file: false, shared_with: None, span }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Storage {
     /// Outlives the container: a named volume, a bind mount or a claim.

@@ -230,15 +230,7 @@ impl Container {
             && runtime.platform == Platform::Docker
             && runtime.mounts.iter().all(|mount| mount.path != path)
         {
-            let (storage, span) = (Storage::Ephemeral, image.span);
-            runtime.mounts.push(Mount {
-                path,
-                storage,
-                is_read_only: false,
-                is_single_file: false,
-                shared_with: None,
-                span,
-            });
+            runtime.mounts.push(Mount::new(path, Storage::Ephemeral, image.span));
         }
         server.addresses.clone_from(&self.addresses);
         server.runtime = Some(runtime);

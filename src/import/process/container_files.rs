@@ -70,7 +70,5 @@ impl Container {
 fn reads_from(server: &ExistingServer, file: Span, sources: &Sources) -> bool {
     let overlaps =
         |span: Span| span.source == file.source && span.start <= file.end && file.start <= span.end;
-    server.docs.iter().any(|(id, doc)| {
-        sources.mapped(Sources::span(*id, 0..doc.to_bytes().len())).parts().any(|part| overlaps(part.span()))
-    })
+    server.docs.iter().any(|(id, _)| sources.mapped_source(*id).parts().any(|part| overlaps(part.span())))
 }

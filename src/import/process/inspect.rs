@@ -43,7 +43,7 @@ pub(super) fn missing_dirs(server: &ExistingServer, files: &FileSystem) -> Vec<(
         matches!(files.lookup(dir), Err(LookupError::NotMounted)) && files.entries_below(dir).next().is_none()
     };
     let missing = |directive: &'static str| {
-        let (_, line) = server.lines().filter(|(_, line)| line.has_name(directive)).last()?;
+        let (_, line) = server.last_line(&[directive])?;
         let path = PathBuf::from(line.args.first()?.to_string_lossy().as_ref());
         let dir = if directive == "dir" { path.as_path() } else { path.parent()? };
         let name = PACKAGE_PARENTS.iter().find_map(|parent| dir.strip_prefix(parent).ok())?;

@@ -213,6 +213,10 @@ impl ExistingServer {
         })
     }
 
+    pub(crate) fn last_line(&self, names: &[&str]) -> Option<(SourceId, &ConfDirective)> {
+        self.lines().filter(|(_, line)| names.iter().any(|name| line.has_name(name))).last()
+    }
+
     /// The span and name of each repeated user declaration.
     pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
         let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name("user"));
@@ -247,12 +251,12 @@ impl ExistingServer {
         Span { source: self.docs[0].0, start: 0, end: 0 }
     }
 
-    /// The path of the main file, or the binary on its command line.
+    /// The name in its declaration. It is only a real path for a configuration file or a Dockerfile.
     pub fn path(&self) -> &Path {
         &self.declaration
     }
 
-    /// The main file's name, sanitized for use as a name in a spec.
+    /// The last part of [`Self::path`], sanitized for use as a name in a spec.
     pub fn name(&self) -> String {
         sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
     }

@@ -40,7 +40,7 @@ impl UnreadFile {
         let bytes = reader.read_bytes(&self.path).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let id = sources.add_with_syntax(self.path.to_string_lossy(), &*text, Syntax::RedisConf);
-        let text = sources.mapped(Sources::span(id, 0..text.len()));
+        let text = sources.mapped_source(id);
         // We do not know where this format keeps its passwords.
         sources.secret_spans.push(text.span());
         let (line, reason, help) = match &self.reason {

@@ -72,7 +72,7 @@ impl ServerCheck<'_> {
 
     fn users_and_acl_file(&self) -> Option<Diagnostic> {
         let last = |name| {
-            let (source, line) = self.server.lines().filter(|(_, line)| line.has_name(name)).last()?;
+            let (source, line) = self.server.last_line(&[name])?;
             (!line.args.first()?.value.is_empty()).then(|| Sources::span(source, line.name.span.range()))
         };
         let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";

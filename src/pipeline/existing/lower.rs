@@ -70,11 +70,7 @@ impl ServerCheck<'_> {
     /// A spec cannot set `replicaof`, so lowering leaves it out.
     fn replicaof(&self, target: &Target) -> Option<Setting> {
         let directive = catalog::directive(target, "replicaof")?;
-        let (source, line) = self
-            .server
-            .lines()
-            .filter(|(_, line)| line.has_name("replicaof") || line.has_name("slaveof"))
-            .last()?;
+        let (source, line) = self.server.last_line(&["replicaof", "slaveof"])?;
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         Some(Setting {
             name: directive.name.to_owned(),

@@ -30,7 +30,7 @@ impl ConfidentialValues {
             stack.servers.iter().flat_map(|server| [server.name(), server.path().display().to_string()]);
         let mut values = ConfidentialValues { server_names: names.collect(), ..Self::default() };
         for (id, source) in stack.sources.with_ids().filter(|(_, source)| source.is_mapped()) {
-            let text = stack.sources.mapped(Sources::span(id, 0..source.text.len()));
+            let text = stack.sources.mapped_source(id);
             if !text.has(Provenance::Confidential) {
                 continue;
             }

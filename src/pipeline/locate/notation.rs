@@ -1,16 +1,16 @@
 //! Finds where and how the user would write a setting that a finding suggests.
 
 use crate::diagnostic::{
-    ArgLayout, Diagnostic, Notation, Provenance, SettingsPlace, SourceId, Sources, Span, Syntax,
+    ArgLayout, Diagnostic, MappedText, Notation, Provenance, SettingsPlace, SourceId, Sources, Span, Syntax,
 };
 use crate::import::{ConfigKind, ExistingServer};
 
 pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sources: &Sources) -> Notation {
     let docs = || server.docs.iter().map(|(id, _)| *id);
     let own_doc = diagnostic.span().filter(|span| docs().any(|id| id == span.source));
-    if let Some(notation) =
-        own_doc.and_then(|span| Some(notation_at(span.source, written_near(span, sources)?, sources)))
-    {
+    if let Some(notation) = own_doc.and_then(|span| {
+        Some(notation_at(span.source, first_written(&sources.mapped(sources.line_span(span)))?, sources))
+    }) {
         return notation;
     }
     let flags =
@@ -19,7 +19,7 @@ pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sour
     if let Some(variable) = server.runtime.as_ref().and_then(|runtime| runtime.flags_variable) {
         return elsewhere(SettingsPlace::Variable(variable));
     }
-    let written = docs().find_map(|id| Some((id, first_written(whole(id, sources), sources)?)));
+    let written = docs().find_map(|id| Some((id, first_written(&sources.mapped_source(id))?)));
     match written {
         _ if server.runtime.is_none() && written.is_none() => Notation {
             syntax: sources.syntax(Some(server.declaration.span)),
@@ -34,17 +34,8 @@ pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sour
     }
 }
 
-fn whole(id: SourceId, sources: &Sources) -> Span {
-    Sources::span(id, 0..sources.get(id).text.len())
-}
-
-/// Where the name of the setting at `span` was written. `None` if an image supplied it.
-fn written_near(span: Span, sources: &Sources) -> Option<Span> {
-    first_written(sources.line_span(span), sources)
-}
-
-fn first_written(span: Span, sources: &Sources) -> Option<Span> {
-    let text = sources.mapped(span);
+/// The first name of a setting that the user wrote, and not an image.
+fn first_written(text: &MappedText) -> Option<Span> {
     let names = text.lines().filter_map(|line| line.split_whitespace().next());
     let mut names = names.map(|name| text.slice_ref(name));
     names.find(|name| name.has(Provenance::Verbatim)).map(|name| name.span())

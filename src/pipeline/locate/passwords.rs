@@ -21,7 +21,7 @@ const MAX_ARGUMENTS: usize = 32;
 /// The spans to mask for one source. They are all in real files.
 pub(in crate::pipeline) fn in_source(id: SourceId, sources: &Sources) -> Vec<Span> {
     let source = sources.get(id);
-    let text = sources.mapped(Sources::span(id, 0..source.text.len()));
+    let text = sources.mapped_source(id);
     let mut secrets: Vec<MappedText> = find(&text).into_iter().map(|secret| text.slice_ref(secret)).collect();
     if source.is_mapped() {
         secrets.extend(secret_spans_in_conf(id, source).into_iter().map(|span| sources.mapped(span)));

@@ -31,10 +31,8 @@ pub(super) fn is_reset(node: &Yaml) -> bool {
 /// Splits `NAME=value`. A name alone has the value null.
 fn split_assignment(item: &Yaml) -> Option<(MappedText, Yaml)> {
     let text = item.text()?;
-    Some(match text.split_once('=') {
-        Some((name, value)) => {
-            (text.slice_ref(name), item.with_value(YamlValue::Scalar(text.slice_ref(value))))
-        }
+    Some(match text.split_pair('=') {
+        Some((name, value)) => (name, item.with_value(YamlValue::Scalar(value))),
         None => (text.clone(), item.with_value(YamlValue::Null)),
     })
 }

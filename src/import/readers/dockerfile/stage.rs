@@ -146,9 +146,8 @@ impl<'a> Builder<'a> {
 
     fn declare_args(&mut self, arguments: &UnescapedString<'_>) -> Result<(), LimitExceeded> {
         for word in self.words(arguments)? {
-            let (name, default) = word
-                .split_once('=')
-                .map_or((word.as_str(), None), |(name, value)| (name, Some(word.slice_ref(value))));
+            let (name, default) = word.split_pair('=').unzip();
+            let name = name.as_deref().unwrap_or(&word);
             let value = self.build.args.get(name).or(default.as_ref()).or(self.global_args.values.get(name));
             if !self.stage.env_names.contains(name) {
                 self.stage.variables.values.extend(value.map(|value| (name.to_owned(), value.clone())));
@@ -161,12 +160,9 @@ impl<'a> Builder<'a> {
     /// `ENV NAME=value ...` or `ENV NAME value`.
     fn set_env(&mut self, arguments: &UnescapedString<'_>) -> Result<(), LimitExceeded> {
         let words = self.words(arguments)?;
-        let split = |word: &MappedText| {
-            word.split_once('=').map(|(name, value)| (word.slice_ref(name), word.slice_ref(value)))
-        };
         let assignments = match words.as_slice() {
             [name, value @ ..] if !name.contains('=') => vec![(name.clone(), shell::join_words(value, " "))],
-            _ => words.iter().filter_map(split).collect(),
+            _ => words.iter().filter_map(|word| word.split_pair('=')).collect(),
         };
         for (name, value) in assignments {
             self.budget.spend(self.text.len(), name.span())?;
@@ -181,14 +177,8 @@ impl<'a> Builder<'a> {
     fn add_volumes(&mut self, paths: &[UnescapedString<'_>]) -> Result<(), LimitExceeded> {
         for path in paths {
             let path = self.word(path)?;
-            self.stage.container.runtime.mounts.push(Mount {
-                path: Path::new("/").join(path.as_str()),
-                storage: Storage::Ephemeral,
-                is_read_only: false,
-                is_single_file: false,
-                shared_with: None,
-                span: path.span(),
-            });
+            let mount = Mount::new(Path::new("/").join(path.as_str()), Storage::Ephemeral, path.span());
+            self.stage.container.runtime.mounts.push(mount);
         }
         Ok(())
     }

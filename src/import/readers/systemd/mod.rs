@@ -107,10 +107,8 @@ fn load_unit(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> (Unit, 
 
 fn environment(unit: &Unit, unit_path: &Path, loader: &mut Loader<'_>) -> Environment {
     let mut env = Environment::default();
-    for assignment in unit.words("Environment") {
-        if let Some((name, value)) = assignment.split_once('=') {
-            env.set(name, assignment.slice_ref(value), Some(assignment.slice_ref(name).span()));
-        }
+    for (name, value) in unit.words("Environment").iter().filter_map(|word| word.split_pair('=')) {
+        env.set(&name, value, Some(name.span()));
     }
     for file in unit.all("EnvironmentFile").into_iter().take(MAX_LOOKUPS) {
         let (path, kind) = (Path::new(file.value.trim_start_matches('-')), FileKind::Confidential);

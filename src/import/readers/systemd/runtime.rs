@@ -62,8 +62,7 @@ impl Unit {
             let alias = path.strip_prefix("/run").map(|rest| Path::new("/var/run").join(rest));
             let alias =
                 alias.or_else(|_| path.strip_prefix("/var/run").map(|rest| Path::new("/run").join(rest)));
-            let mount =
-                |path| Mount { path, storage, is_read_only, is_single_file: false, shared_with: None, span };
+            let mount = |path| Mount { is_read_only, ..Mount::new(path, storage, span) };
             mounts.extend(alias.into_iter().chain([path]).map(mount));
         };
         for key in ["ProtectSystem", "ProtectHome", "PrivateTmp", "DynamicUser"] {

@@ -45,9 +45,11 @@ fn pods<'a>(prefix: &str, role: &Yaml, resource: &'a Resource, manifests: &'a Ma
 
 /// `options` are the arguments of `SENTINEL SET`.
 fn configure_sentinels(sentinels: &mut PodSet<'_>, options: &[Yaml]) {
-    let options = options.iter().filter_map(Yaml::text).map(mark_placeholders).filter_map(|option| {
-        option.split_once(' ').map(|(name, value)| (option.slice_ref(name), option.slice_ref(value)))
-    });
+    let options = options
+        .iter()
+        .filter_map(Yaml::text)
+        .map(mark_placeholders)
+        .filter_map(|option| option.split_pair(' '));
     // A file has the quorum in its `monitor` line.
     let (mut quorums, options): (Vec<_>, Vec<_>) = options.partition(|(name, _)| name.as_str() == "quorum");
     let has_defaults = quorums.is_empty() && options.is_empty();
