@@ -23,7 +23,7 @@ pub use loader::Stack;
 pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
 pub(crate) use process::shell::is_name_char;
 pub(crate) use readers::compose::compose_projects;
-pub(crate) use readers::live::server_files_from_state;
+pub(crate) use readers::live::server_from_state;
 pub use server::ExistingServer;
 pub(crate) use to_spec::*;
 pub use unknown::{Unknown, UnknownScope};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::diagnostic::{Diagnostic, Location, builtin};
-use crate::import::{Stack, server_files_from_state};
+use crate::import::{Stack, server_from_state};
 use crate::live::{
     Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
     detect_and_observe, discover_sentinels, reported_peers,
@@ -49,7 +49,7 @@ impl LiveImport<'_> {
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
                 continue;
             }
-            match server_files_from_state(stack, &address, &state) {
+            match server_from_state(stack, &address, &state) {
                 Ok(config) => {
                     stack.servers.push(config);
                     summary.servers_read += 1;

@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 
 use super::{Container, LookupError};
 use crate::diagnostic::{Diagnostic, Sources, Span, Spanned, builtin};
-use crate::import::server::{UnreadFile, describe_file, server_binary};
+use crate::import::server::{UnreadConfig, describe_file, server_binary};
 use crate::import::{ConfigKind, ExistingServer, FileKind, Loader};
 use crate::model::runtime::Storage;
 use crate::servers::catalog::image::Image;
 
 impl Container {
     /// An error if the file certainly does not exist in this container of an unmodified `image`.
-    pub(super) fn diagnose_missing(&self, file: &UnreadFile, image: &Image) -> Option<Diagnostic> {
+    pub(super) fn diagnose_missing(&self, file: &UnreadConfig, image: &Image) -> Option<Diagnostic> {
         let is_missing = match (&file.error, self.runtime.mount_containing(&file.path)) {
             (LookupError::NotMounted, None) => !image.own_files.iter().any(|own| file.path.starts_with(own)),
             // Someone may have put the file into a data volume.

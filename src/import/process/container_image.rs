@@ -36,7 +36,7 @@ impl<'a> ContainerImage<'a> {
         ContainerImage { container, reference, span: container.image.span(), facts, product, release }
     }
 
-    /// The facts, if nobody can have added files to the image.
+    /// The facts, if the image is certainly unmodified.
     pub(super) fn stock(&self) -> Option<&'static Image> {
         self.facts.filter(|_| !self.container.is_built && !self.reference.is_in_private_registry())
     }

@@ -21,7 +21,7 @@ use crate::servers::value::{
 use crate::spec::MemoryFiles;
 
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
-pub(crate) fn server_files_from_state(
+pub(crate) fn server_from_state(
     stack: &mut Stack,
     address: &Address,
     state: &NodeState,
@@ -63,13 +63,13 @@ pub(crate) fn server_files_from_state(
     let mut loader = Loader::new(&no_files);
     loader.sources = std::mem::take(&mut stack.sources);
     let file = loader.add(Path::new(&address.to_string()), &text);
-    let mut files = ExistingServer::from_report(kind, &file, &mut loader);
+    let mut server = ExistingServer::from_report(kind, &file, &mut loader);
     stack.sources = loader.sources;
     let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
-    files.unknowns.extend(refused_commands(state, files.declaration.span));
-    files.addresses.push(address.host.clone());
-    files.live = Some(LiveServerInfo { target: identity.target(), shard });
-    Ok(files)
+    server.unknowns.extend(refused_commands(state, server.declaration.span));
+    server.addresses.push(address.host.clone());
+    server.live = Some(LiveServerInfo { target: identity.target(), shard });
+    Ok(server)
 }
 
 fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {

@@ -48,7 +48,7 @@ pub(super) struct CommandLine {
 }
 
 impl CommandLine {
-    /// Follows `main` in server.c. Measured on Redis 6.0.16, 6.2.6, 7.0.15 and 8.8.0, and Valkey 9.1.0.
+    /// Follows `main` in server.c. tests/servers/argv.rs compares it with real servers.
     pub(super) fn redis(mut args: &[MappedText], release: Option<Release>) -> Self {
         let mut parsed = CommandLine::default();
         if let [file, rest @ ..] = args
@@ -85,7 +85,7 @@ impl CommandLine {
         };
         let inline_values = line.split_whitespace().skip(1).count();
         let expected = expected_values(&name, values).saturating_sub(inline_values);
-        if let Some(index) = (expected..values.len()).find(|index| is_placeholder(&values[*index])) {
+        if let Some(index) = (expected..values.len()).find(|index| starts_unknown(&values[*index])) {
             self.unknown_words.push(values[index].clone());
             values = &values[..index];
         }
@@ -114,7 +114,7 @@ impl CommandLine {
         while let Some(arg) = args.next() {
             // memcached ignores operands.
             let Some(option) = arg.strip_prefix('-') else {
-                parsed.unknown_words.extend(is_placeholder(arg).then(|| arg.clone()));
+                parsed.unknown_words.extend(starts_unknown(arg).then(|| arg.clone()));
                 continue;
             };
             parsed.options.push(&arg.slice(0..1));
@@ -155,7 +155,7 @@ fn takes_next_argument(option: &str) -> bool {
     }
 }
 
-fn is_placeholder(word: &MappedText) -> bool {
+fn starts_unknown(word: &MappedText) -> bool {
     word.slice(0..1).has(Provenance::Unknown)
 }
 

@@ -19,7 +19,7 @@ const MAX_BYTES: usize = 8 << 20;
 const GLOB_CHARACTERS: [char; 3] = ['*', '?', '['];
 
 /// A file that the server needs in order to start, and that could not be read.
-pub(in crate::import) struct UnreadFile {
+pub(in crate::import) struct UnreadConfig {
     pub path: PathBuf,
     pub written: MappedText,
     pub error: LookupError,
@@ -37,7 +37,7 @@ pub(super) struct ConfigReader<'a, 'files> {
     bytes: usize,
     has_hit_limit: bool,
     acl_path: Option<MappedText>,
-    unread: Vec<UnreadFile>,
+    unread: Vec<UnreadConfig>,
 }
 
 impl<'a, 'files> ConfigReader<'a, 'files> {
@@ -113,7 +113,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
     }
 
     /// Loads the ACL file, which the server does after all settings.
-    pub(super) fn finish(mut self) -> Vec<UnreadFile> {
+    pub(super) fn finish(mut self) -> Vec<UnreadConfig> {
         let Some(written) = self.acl_path.take() else { return self.unread };
         let (path, scope) = (self.resolve(&written), UnknownScope::Setting("user".to_owned()));
         match self.process.files.read(&path, FileKind::ServerConfig, self.loader) {
@@ -127,7 +127,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
                 let id = self.loader.sources.add_mapped(&text, Syntax::RedisConf);
                 self.server.acl_file = Some((id, AclFile::parse(text.as_str())));
             }
-            Err(error) => self.add_unread(scope, UnreadFile { path, written, error }),
+            Err(error) => self.add_unread(scope, UnreadConfig { path, written, error }),
         }
         self.unread
     }
@@ -167,7 +167,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
                 self.add_file(&path, &text);
             }
             Err(error) => self
-                .add_unread(UnknownScope::AnySetting, UnreadFile { path, written: written.clone(), error }),
+                .add_unread(UnknownScope::AnySetting, UnreadConfig { path, written: written.clone(), error }),
         }
     }
 
@@ -231,7 +231,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         std::iter::once(text.slice(0..0)).chain(known).collect()
     }
 
-    fn add_unread(&mut self, scope: UnknownScope, file: UnreadFile) {
+    fn add_unread(&mut self, scope: UnknownScope, file: UnreadConfig) {
         let span = file.written.span();
         if file.written.known().is_none() {
             return self.server.unknowns.push(Unknown::new(

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use argv::CommandLine;
 pub(super) use argv::{exits_immediately, server_binary};
 use config::ConfigReader;
-pub(super) use config::{UnreadFile, describe_file, path_suffixes};
+pub(super) use config::{UnreadConfig, describe_file, path_suffixes};
 pub(super) use template::mark_placeholders;
 
 use super::loader::{InputFile, normalize};
@@ -153,7 +153,7 @@ impl ExistingServer {
     }
 
     /// Reads the arguments of `process` as this server's release does, and the files that they name.
-    pub(super) fn load(&mut self, process: &Process, loader: &mut Loader<'_>) -> Vec<UnreadFile> {
+    pub(super) fn load(&mut self, process: &Process, loader: &mut Loader<'_>) -> Vec<UnreadConfig> {
         self.env = process.env.clone();
         let command = match process.args.split_first() {
             Some((program, args)) if self.kind == ConfigKind::Memcached => {

@@ -42,7 +42,7 @@ impl ImportedInstance<'_> {
     /// How much of `host` identifies this server, if the address leads to it.
     fn match_length(&self, client: &ImportedInstance<'_>, host: &str, port: u16) -> Option<usize> {
         let listens = self.port == port || self.port_setting(&["tls-port"]) == Some(port);
-        let mut ports = self.files.runtime.iter().flat_map(|runtime| &runtime.ports);
+        let mut ports = self.server.runtime.iter().flat_map(|runtime| &runtime.ports);
         let publishes = ports.any(|entry| entry.target == self.port && entry.published == Some(port));
         let announces = self.port_setting(&["replica-announce-port", "slave-announce-port"]) == Some(port);
         if is_loopback(host) {
@@ -64,24 +64,24 @@ impl ImportedInstance<'_> {
                 && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
         };
         let announced = self.announced_address();
-        let names = self.files.addresses.iter().chain(&self.address).chain(&announced);
-        let is_in_host_dir = self.address.is_none() && self.files.path().iter().any(|part| part == host);
+        let names = self.server.addresses.iter().chain(&self.address).chain(&announced);
+        let is_in_host_dir = self.address.is_none() && self.server.path().iter().any(|part| part == host);
         let matching = names.filter(|name| name.eq_ignore_ascii_case(host) || is_qualified(name));
         matching.map(String::len).max().or(is_in_host_dir.then_some(0))
     }
 
     /// Whether its loopback interface is not the host's.
     fn has_own_network(&self) -> bool {
-        let network = self.files.runtime.as_ref().and_then(|runtime| runtime.network);
+        let network = self.server.runtime.as_ref().and_then(|runtime| runtime.network);
         self.is_container() && network.is_none_or(|network| network.value != NetworkMode::Host)
     }
 
     pub(super) fn shares_loopback_with(&self, other: &ImportedInstance<'_>) -> bool {
         let is_same_host = self.address.is_some() && self.address == other.address;
         let joins = |a: &ImportedInstance<'_>, b: &ImportedInstance<'_>| {
-            let network = a.files.runtime.as_ref().and_then(|runtime| runtime.network);
+            let network = a.server.runtime.as_ref().and_then(|runtime| runtime.network);
             network.is_some_and(|network| network.value == NetworkMode::Shared)
-                && b.address.as_ref().is_some_and(|address| a.files.addresses.contains(address))
+                && b.address.as_ref().is_some_and(|address| a.server.addresses.contains(address))
         };
         if self.platform() == Some(Platform::Kubernetes) {
             is_same_host

@@ -58,10 +58,10 @@ pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> 
     builder.draft
 }
 
-struct SkeletonBuilder<'i, 'f> {
-    hosts: Hosts<'i, 'f>,
+struct SkeletonBuilder<'i, 's> {
+    hosts: Hosts<'i, 's>,
     draft: SpecDraft,
-    instances: &'i [ImportedInstance<'f>],
+    instances: &'i [ImportedInstance<'s>],
 }
 
 impl<'i> SkeletonBuilder<'i, '_> {
@@ -183,7 +183,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
         let (shards, replicas, pins) = observed_pins(group, instances, hosts).unwrap_or_else(|| {
             let declared =
-                group.members.first().and_then(|first| instances[*first].files.runtime.as_ref()?.shards);
+                group.members.first().and_then(|first| instances[*first].server.runtime.as_ref()?.shards);
             let nodes = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
             if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
                 return (shards.into(), (nodes / shards - 1).into(), RawTable::default());
@@ -265,10 +265,10 @@ impl<'i> SkeletonBuilder<'i, '_> {
     fn add_memcached(&mut self, mut taken: BTreeSet<String>) {
         let instances = self.instances;
         let mut deployments: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        for (index, server) in instances.iter().enumerate() {
-            if server.files.kind == ConfigKind::Memcached {
-                let container = server.is_container().then_some(&server.files.declaration);
-                deployments.entry((container, server.port)).or_default().push(index);
+        for (index, instance) in instances.iter().enumerate() {
+            if instance.server.kind == ConfigKind::Memcached {
+                let container = instance.is_container().then_some(&instance.server.declaration);
+                deployments.entry((container, instance.port)).or_default().push(index);
             }
         }
         for ((_, port), members) in deployments {

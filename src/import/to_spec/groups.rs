@@ -90,7 +90,7 @@ pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[Serv
         sets.push(merged);
     }
     let is_idle = |index: &usize| {
-        instances[*index].files.kind == ConfigKind::Sentinel && !sets.iter().any(|set| set.contains(index))
+        instances[*index].server.kind == ConfigKind::Sentinel && !sets.iter().any(|set| set.contains(index))
     };
     let idle = (0..instances.len()).filter(is_idle).collect();
     sets.push(idle);
@@ -101,7 +101,7 @@ pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[Serv
 fn clusters(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
     let mut by_name: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for (index, node) in instances.iter().enumerate().filter(|(_, node)| node.in_cluster) {
-        let id = node.files.live.as_ref().and_then(|live| Some(&live.shard.as_ref()?.cluster_id));
+        let id = node.server.live.as_ref().and_then(|live| Some(&live.shard.as_ref()?.cluster_id));
         by_name.entry((common_name(node, "cluster"), id)).or_default().push(index);
     }
     let cluster = |name, members| ServerGroup::new(name, members, TopologyKind::Cluster);
@@ -143,7 +143,7 @@ fn find_in_pod(
     kind: ConfigKind,
 ) -> Option<usize> {
     pod.platform().filter(|platform| *platform == Platform::Kubernetes)?;
-    instances.iter().position(|other| other.files.kind == kind && pod.shares_loopback_with(other))
+    instances.iter().position(|other| other.server.kind == kind && pod.shares_loopback_with(other))
 }
 
 fn root_primary(upstreams: &[Option<Primary>], mut index: usize) -> Primary {

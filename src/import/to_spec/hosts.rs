@@ -14,8 +14,8 @@ use crate::model::is_loopback;
 use crate::servers::value::format_size;
 use crate::spec::raw::RawValue;
 
-pub(super) struct Hosts<'i, 'f> {
-    instances: &'i [ImportedInstance<'f>],
+pub(super) struct Hosts<'i, 's> {
+    instances: &'i [ImportedInstance<'s>],
     by_name: BTreeMap<String, Host>,
 }
 
@@ -27,15 +27,15 @@ struct Host {
     memory_limits: Vec<Option<u64>>,
 }
 
-impl<'i, 'f> Hosts<'i, 'f> {
-    pub(super) fn new(instances: &'i [ImportedInstance<'f>]) -> Self {
+impl<'i, 's> Hosts<'i, 's> {
+    pub(super) fn new(instances: &'i [ImportedInstance<'s>]) -> Self {
         Hosts { instances, by_name: BTreeMap::new() }
     }
 
     /// Returns the name of the host with this address. `fallback` names it if the address is not a host name.
     pub(super) fn add(&mut self, address: &str, fallback: &str) -> String {
         let is_withheld = self.instances.iter().any(|instance| instance.withheld_words.contains(address));
-        let is_declared = self.instances.iter().any(|instance| instance.files.address() == Some(address));
+        let is_declared = self.instances.iter().any(|instance| instance.server.address() == Some(address));
         if (is_withheld && !is_declared) || !is_address(address) {
             return self.add_placeholder(fallback);
         }
@@ -63,33 +63,33 @@ impl<'i, 'f> Hosts<'i, 'f> {
         members.iter().map(|index| self.add_server(&self.instances[*index])).collect()
     }
 
-    fn add_server(&mut self, server: &ImportedInstance<'_>) -> String {
-        let name = match &server.address {
-            Some(address) => self.add(address, &deployment_name(server, "cache-1")),
-            None => self.add_by_path(server),
+    fn add_server(&mut self, instance: &ImportedInstance<'_>) -> String {
+        let name = match &instance.address {
+            Some(address) => self.add(address, &deployment_name(instance, "cache-1")),
+            None => self.add_by_path(instance),
         };
-        let container = server.files.runtime.as_ref().filter(|_| server.is_container());
+        let container = instance.server.runtime.as_ref().filter(|_| instance.is_container());
         let limit = container.and_then(|runtime| Some(runtime.memory_limit?.value));
         self.by_name.entry(name.clone()).or_default().memory_limits.push(limit);
         name
     }
 
     /// A server without an address gets a host named after its file or directory.
-    fn add_by_path(&mut self, server: &ImportedInstance<'_>) -> String {
-        let path = server.files.path();
+    fn add_by_path(&mut self, instance: &ImportedInstance<'_>) -> String {
+        let path = instance.server.path();
         let dir = path.parent().and_then(Path::file_name);
         if let Some(host) = self.by_name.keys().find(|name| dir.is_some_and(|dir| dir == name.as_str())) {
             return host.clone();
         }
         // Servers that use the same port must be on different hosts.
         let same_port =
-            self.instances.iter().filter(|other| other.address.is_none() && other.port == server.port);
+            self.instances.iter().filter(|other| other.address.is_none() && other.port == instance.port);
         let mut primaries = self.instances.iter().flat_map(ImportedInstance::primaries);
         if same_port.count() == 1 && primaries.all(|(host, _)| is_loopback(&host)) {
             return self.add("127.0.0.1", "local");
         }
         let same_stem =
-            self.instances.iter().filter(|other| other.files.path().file_stem() == path.file_stem());
+            self.instances.iter().filter(|other| other.server.path().file_stem() == path.file_stem());
         let name = dir.filter(|_| same_stem.count() > 1).or(path.file_stem()).unwrap_or_default();
         let name = sanitize_name(&name.to_string_lossy()).replace('.', "-");
         if name.starts_with(|c: char| c.is_ascii_digit()) { format!("host-{name}") } else { name }

@@ -14,8 +14,8 @@ use crate::servers::catalog::Target;
 use crate::spec::raw::{RawTable, RawValue};
 
 #[derive(Debug)]
-pub(crate) struct ImportedInstance<'f> {
-    pub files: &'f ExistingServer,
+pub(crate) struct ImportedInstance<'s> {
+    pub server: &'s ExistingServer,
     pub target: Target,
     /// `None` if the files neither announce nor bind a specific address.
     pub(super) address: Option<String>,
@@ -35,21 +35,21 @@ const USUAL_MASTER_NAME: &str = "mymaster";
 const ANNOUNCE_SETTINGS: [&str; 4] =
     ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
 
-impl<'f> ImportedInstance<'f> {
-    pub(crate) fn read(files: &'f ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
-        secrets.begin_server(files);
-        let lines: Vec<_> = files.lines().collect();
-        let ServerTables { mut config, users } = if files.kind == ConfigKind::Memcached {
-            let (config, _) = memcached::read_options(files.start_span().source, files.text());
+impl<'s> ImportedInstance<'s> {
+    pub(crate) fn read(server: &'s ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
+        secrets.begin_server(server);
+        let lines: Vec<_> = server.lines().collect();
+        let ServerTables { mut config, users } = if server.kind == ConfigKind::Memcached {
+            let (config, _) = memcached::read_options(server.start_span().source, server.text());
             ServerTables { config, users: RawTable::default() }
         } else {
-            read_server(files, &target, secrets)
+            read_server(server, &target, secrets)
         };
-        let mut monitored = match files.kind {
+        let mut monitored = match server.kind {
             ConfigKind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
             _ => BTreeMap::new(),
         };
-        if files.kind == ConfigKind::Sentinel && monitored.is_empty() && !files.unknowns.is_empty() {
+        if server.kind == ConfigKind::Sentinel && monitored.is_empty() && !server.unknowns.is_empty() {
             // It may still be matched with the server in its pod.
             monitored.insert(USUAL_MASTER_NAME.to_owned(), MonitoredPrimary::default());
         }
@@ -67,7 +67,7 @@ impl<'f> ImportedInstance<'f> {
             let (host, port) = primary.split_once(' ')?;
             Some((host.to_owned(), port.trim().parse().ok()?))
         });
-        let default_port = match files.kind {
+        let default_port = match server.kind {
             ConfigKind::Sentinel => 26379,
             ConfigKind::Memcached => 11211,
             ConfigKind::Server | ConfigKind::Acl => 6379,
@@ -79,7 +79,7 @@ impl<'f> ImportedInstance<'f> {
             port => port,
         };
         ImportedInstance {
-            address: files
+            address: server
                 .address()
                 .map(str::to_owned)
                 .or_else(|| text(&ANNOUNCE_SETTINGS))
@@ -88,7 +88,7 @@ impl<'f> ImportedInstance<'f> {
             port: port.unwrap_or(default_port),
             replica_of,
             in_cluster: text(&["cluster-enabled"]).as_deref() == Some("yes"),
-            files,
+            server,
             target,
             config,
             users,
@@ -108,7 +108,7 @@ impl<'f> ImportedInstance<'f> {
         for table in per_primary.chain([&mut self.config, &mut self.users]) {
             table.entries.retain(|_, entry| !is_withheld(entry.value.span));
         }
-        for (source, line) in self.files.lines() {
+        for (source, line) in self.server.lines() {
             let restricted = line.args.iter().filter(|arg| {
                 sources.mapped(source_span(source, arg.span)).provenance() >= Provenance::Confidential
             });
@@ -171,11 +171,11 @@ impl<'f> ImportedInstance<'f> {
 
     /// Whether it is a Redis or Valkey server, rather than a sentinel or memcached.
     pub(super) fn is_data_server(&self) -> bool {
-        matches!(self.files.kind, ConfigKind::Server | ConfigKind::Acl)
+        matches!(self.server.kind, ConfigKind::Server | ConfigKind::Acl)
     }
 
     pub(super) fn platform(&self) -> Option<Platform> {
-        self.files.runtime.as_ref().map(|runtime| runtime.platform)
+        self.server.runtime.as_ref().map(|runtime| runtime.platform)
     }
 
     pub(super) fn is_container(&self) -> bool {
@@ -185,7 +185,7 @@ impl<'f> ImportedInstance<'f> {
     /// Whether both are pods or containers from one template.
     pub(super) fn is_copy_of(&self, other: &ImportedInstance<'_>) -> bool {
         self.is_container()
-            && (self.files.kind, self.port) == (other.files.kind, other.port)
-            && self.files.declaration == other.files.declaration
+            && (self.server.kind, self.port) == (other.server.kind, other.port)
+            && self.server.declaration == other.server.declaration
     }
 }

@@ -18,9 +18,9 @@ pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String
 
 /// The name of a container's service or workload, or else one from the server's file.
 pub(super) fn deployment_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
-    match instance.files.path().iter().next().filter(|_| instance.is_container()) {
+    match instance.server.path().iter().next().filter(|_| instance.is_container()) {
         Some(workload) => without_roles(sanitize_name(&workload.to_string_lossy()).split('-'), fallback),
-        None => sanitize_name(&name_from_path(instance.files, fallback)),
+        None => sanitize_name(&name_from_path(instance.server, fallback)),
     }
 }
 
@@ -38,7 +38,7 @@ fn without_roles<'a>(words: impl Iterator<Item = &'a str>, fallback: &str) -> St
 }
 
 /// Derives a name from the file name or else its directory, ignoring numbers and generic words.
-fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
+fn name_from_path(server: &ExistingServer, fallback: &str) -> String {
     const GENERIC_WORDS: [&str; 14] = [
         "redis",
         "valkey",
@@ -55,7 +55,7 @@ fn name_from_path(files: &ExistingServer, fallback: &str) -> String {
         "master",
         "slave",
     ];
-    let path = files.path();
+    let path = server.path();
     let parts = [path.file_stem(), path.parent().and_then(Path::file_name)];
     let words = parts.into_iter().flatten().map(|part| {
         let part = part.to_string_lossy().to_ascii_lowercase();

@@ -11,7 +11,7 @@ pub(super) fn observed_pins(
     instances: &[ImportedInstance<'_>],
     hosts: &[String],
 ) -> Option<(i64, i64, RawTable)> {
-    let shard = |index: &usize| instances[*index].files.live.as_ref()?.shard.as_ref();
+    let shard = |index: &usize| instances[*index].server.live.as_ref()?.shard.as_ref();
     let memberships = group.members.iter().map(shard).collect::<Option<Vec<_>>>()?;
     let first_slot = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
     let mut primaries: Vec<(Option<u16>, &str)> = memberships

@@ -22,25 +22,25 @@ pub(super) struct ServerTables {
 }
 
 /// A line and the file that it is in.
-pub(super) type SourceLine<'f> = (SourceId, &'f ConfDirective);
+pub(super) type SourceLine<'s> = (SourceId, &'s ConfDirective);
 
 pub(super) fn read_server(
-    files: &ExistingServer,
+    server: &ExistingServer,
     target: &Target,
     secrets: &mut ImportedSecrets,
 ) -> ServerTables {
-    let lines: Vec<SourceLine<'_>> = files.lines().filter(|_| files.kind != ConfigKind::Acl).collect();
-    let mut server = ServerTables::default();
-    if let Some((source, file)) = &files.acl_file {
+    let lines: Vec<SourceLine<'_>> = server.lines().filter(|_| server.kind != ConfigKind::Acl).collect();
+    let mut tables = ServerTables::default();
+    if let Some((source, file)) = &server.acl_file {
         for (_, user) in file.users() {
-            server.add_user(*source, user, secrets);
+            tables.add_user(*source, user, secrets);
         }
     }
     let mut settings: BTreeMap<String, Vec<SourceLine<'_>>> = BTreeMap::new();
     for (source, line) in &lines {
         if line.has_name("user") {
             if let Ok(user) = read_conf_user(line) {
-                server.add_user(*source, &user, secrets);
+                tables.add_user(*source, &user, secrets);
             }
         } else if !line.has_name("sentinel") {
             let name = line.lowercase_name().into_owned();
@@ -49,14 +49,14 @@ pub(super) fn read_server(
         }
     }
     for lines in settings.values() {
-        server.add_setting(lines, target, secrets);
+        tables.add_setting(lines, target, secrets);
     }
-    if !server.users.entries.is_empty() {
+    if !tables.users.entries.is_empty() {
         // With an ACL file, `requirepass` has no effect.
-        let password = server.config.get("requirepass").filter(|_| files.acl_file.is_none()).cloned();
-        server.add_implicit_default_user(files.start_span(), password, target);
+        let password = tables.config.get("requirepass").filter(|_| server.acl_file.is_none()).cloned();
+        tables.add_implicit_default_user(server.start_span(), password, target);
     }
-    server
+    tables
 }
 
 impl ServerTables {

@@ -19,18 +19,18 @@ pub(crate) type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
 
 /// Builds the root table of the spec, and records the passwords in `secrets`.
 pub(crate) fn single_server_spec(
-    files: &ExistingServer,
+    server: &ExistingServer,
     kind: ConfigKind,
     target: &Target,
     secrets: &mut ImportedSecrets,
 ) -> (RawTable, Vec<SpannedSyntaxError>) {
-    let start = files.start_span();
+    let start = server.start_span();
     let text = |text: &str| RawValue::Text(text.to_owned());
     let list =
         |text: &str| RawValue::List(vec![RawNode { value: RawValue::Text(text.to_owned()), span: start }]);
     let named = |name: &str, table: RawTable| {
         let mut named = RawTable::default();
-        named.set(name, RawValue::Table(table), files.declaration.span);
+        named.set(name, RawValue::Table(table), server.declaration.span);
         RawValue::Table(named)
     };
     let mut errors = Vec::new();
@@ -48,7 +48,7 @@ pub(crate) fn single_server_spec(
     record.set(
         "version",
         text(&target.versions.to_string()),
-        files.release.map_or(start, |release| release.span),
+        server.release.map_or(start, |release| release.span),
     );
     record.set("hosts", list(HOST), start);
     if target.build.modules != Modules::NONE {
@@ -63,17 +63,17 @@ pub(crate) fn single_server_spec(
         );
         record.set("build", RawValue::Table(build), start);
     }
-    let lines: Vec<_> = files.lines().collect();
+    let lines: Vec<_> = server.lines().collect();
     for (source, line) in &lines {
         record_secret_spans(*source, line, secrets);
     }
     match kind {
         ConfigKind::Server | ConfigKind::Acl => {
-            let ServerTables { config, users } = read_server(files, target, secrets);
+            let ServerTables { config, users } = read_server(server, target, secrets);
             // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).
             let allows_comments =
                 target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
-            errors.extend(files.acl_file.iter().flat_map(|(source, file)| {
+            errors.extend(server.acl_file.iter().flat_map(|(source, file)| {
                 let errors = file
                     .errors()
                     .filter(|error| !allows_comments || error.kind != text::SyntaxErrorKind::AclComment);
@@ -84,10 +84,10 @@ pub(crate) fn single_server_spec(
             if !users.entries.is_empty() {
                 record.set("users", RawValue::Table(users), start);
             }
-            root.set(target.engine.name(), named(&files.name(), record), start);
+            root.set(target.engine.name(), named(&server.name(), record), start);
         }
         ConfigKind::Sentinel => {
-            let ServerTables { mut config, .. } = read_server(files, target, secrets);
+            let ServerTables { mut config, .. } = read_server(server, target, secrets);
             let mut deployments = RawTable::default();
             for (name, monitored) in read_sentinel(&lines, target, &mut config, secrets) {
                 let (Some((address, _)), Some(quorum)) = (monitored.primary, monitored.quorum) else {
@@ -95,7 +95,7 @@ pub(crate) fn single_server_spec(
                 };
                 host(&name, &address.value, address.span);
                 let mut sentinel = monitored.settings;
-                sentinel.set("set", text(&files.name()), start);
+                sentinel.set("set", text(&server.name()), start);
                 sentinel.set("quorum", RawValue::Integer(quorum.value), quorum.span);
                 let mut deployment = RawTable::default();
                 deployment.set("version", text(&target.versions.to_string()), start);
@@ -106,14 +106,14 @@ pub(crate) fn single_server_spec(
             }
             record.set("engine", text(target.engine.name()), start);
             record.set("config", RawValue::Table(config), start);
-            root.set("sentinels", named(&files.name(), record), start);
+            root.set("sentinels", named(&server.name(), record), start);
             root.set(target.engine.name(), RawValue::Table(deployments), start);
         }
         ConfigKind::Memcached => {
-            let (options, rejected) = memcached::read_options(start.source, files.text());
+            let (options, rejected) = memcached::read_options(start.source, server.text());
             errors.extend(rejected);
             record.set("config", RawValue::Table(options), start);
-            root.set("memcached", named(&files.name(), record), start);
+            root.set("memcached", named(&server.name(), record), start);
         }
     }
     root.set("hosts", RawValue::Table(hosts), start);

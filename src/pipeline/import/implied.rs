@@ -18,7 +18,7 @@ const OPTIONAL_ADDRESSES_SINCE: Version = Version::new(6, 2, 0);
 pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut Original<'_>) {
     let is_unset = |name| original.snapshot.value(name).is_none();
     let mut implied = Vec::new();
-    match instance.files.kind {
+    match instance.server.kind {
         ConfigKind::Memcached => {
             implied.extend(is_unset("listen").then(|| ("listen", untyped(["*"]))));
             implied.extend(is_unset("port").then(|| ("port", untyped(["11211"]))));
@@ -40,7 +40,7 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
 
 /// The data directory, if it is relative to a known working directory.
 fn absolute_dir(instance: &ImportedInstance<'_>) -> Option<Value> {
-    let working_dir = instance.files.runtime.as_ref()?.working_dir.as_ref()?;
+    let working_dir = instance.server.runtime.as_ref()?.working_dir.as_ref()?;
     let dir = instance.text_setting(&["dir"]).unwrap_or_default();
     let absolute: PathBuf = working_dir.join(&dir).components().collect();
     let is_usable = Path::new(&dir).is_relative() && absolute.has_root() && absolute.parent().is_some();
@@ -53,10 +53,10 @@ fn default_bind(instance: &ImportedInstance<'_>, original: &Original<'_>) -> Opt
     let is_old = version < BIND_KEEPS_PROTECTED_MODE;
     // Old servers report a missing `bind` as an empty one.
     let has_bind = snapshot.value("bind").is_some_and(|bind| !is_old || !bind.to_string().is_empty());
-    if has_bind || instance.files.kind == ConfigKind::Memcached {
+    if has_bind || instance.server.kind == ConfigKind::Memcached {
         return None;
     }
-    let is_protected = instance.files.kind == ConfigKind::Server
+    let is_protected = instance.server.kind == ConfigKind::Server
         && snapshot.value("protected-mode") != Some(&Value::Bool(false))
         && snapshot.allows_anonymous_access();
     let addresses = match version {

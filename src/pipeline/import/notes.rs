@@ -128,7 +128,7 @@ pub(super) fn about_server(
     node: Option<&Rendered<'_>>,
     sources: &Sources,
 ) -> Vec<Note> {
-    let (server, mut notes) = (instance.files, Vec::new());
+    let (server, mut notes) = (instance.server, Vec::new());
     let mut add =
         |severity, message: &str| notes.push(Note::at(severity, sources, server.declaration.span, message));
     match node.map(|node| node.snapshot.target) {

@@ -41,12 +41,12 @@ impl<'s> Original<'s> {
             skipped: Vec::new(),
             sources,
         };
-        match instance.files.kind {
-            ConfigKind::Server | ConfigKind::Sentinel => original.read_conf(instance.files),
-            ConfigKind::Memcached => original.read_memcached(instance.files),
+        match instance.server.kind {
+            ConfigKind::Server | ConfigKind::Sentinel => original.read_conf(instance.server),
+            ConfigKind::Memcached => original.read_memcached(instance.server),
             ConfigKind::Acl => {}
         }
-        if let Some((source, file)) = &instance.files.acl_file {
+        if let Some((source, file)) = &instance.server.acl_file {
             file.users().for_each(|(_, user)| original.add_user(*source, user));
             // Errors in rules are reported for their user.
             let mut errors: BTreeSet<Span> =

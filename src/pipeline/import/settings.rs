@@ -54,7 +54,7 @@ fn differing_settings(
     original: &Original<'_>,
     node: &Rendered<'_>,
 ) -> RawTable {
-    let (server, mut settings) = (instance.files, RawTable::default());
+    let (server, mut settings) = (instance.server, RawTable::default());
     for (written, entry) in &instance.config.entries {
         let mut key = Key::setting(instance.target, written);
         if server.kind == ConfigKind::Sentinel && !original.snapshot.has(&key) {

@@ -9,7 +9,7 @@ use crate::servers::value::{Defaults, Value};
 
 pub(super) const DEFAULT_USER: &str = "default";
 
-/// Besides users and secrets, the settings that decide who can log in, and as whom.
+/// Besides users and secrets, the settings that decide who can log in, and as which user.
 const LOGIN_SETTINGS: [&str; 8] = [
     "aclfile",
     "masteruser",

@@ -26,7 +26,7 @@ pub(super) fn compare(
             nodes.get(&find_server(instances, instance, host, port)?)?.own_address()
         });
         let may_be_edited =
-            instance.files.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
+            instance.server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
         let mut report = |span: Span, key: Option<&Key>, outcome| {
             // An invalid line may be a placeholder for a script to replace.
             let outcome = match outcome {
@@ -60,7 +60,7 @@ pub(super) fn compare(
             }
         }
         for (key, outcome) in node.iter().flat_map(|node| other_differences(instance, &original, node)) {
-            report(instance.files.declaration.span, Some(&key), outcome);
+            report(instance.server.declaration.span, Some(&key), outcome);
         }
     }
     reports.into_iter().collect()
@@ -122,7 +122,7 @@ fn other_differences(
     // It only holds the users.
     keys.remove(&Key::Setting("aclfile".to_owned()));
     let default_user = Key::User(DEFAULT_USER.to_owned());
-    if instance.files.kind != ConfigKind::Memcached {
+    if instance.server.kind != ConfigKind::Memcached {
         keys.insert(default_user.clone());
     }
     keys.retain(|key| !original.spans.contains_key(key) && !before.agrees_with(after, key));

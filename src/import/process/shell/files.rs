@@ -323,7 +323,7 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn glob(&mut self, pattern: MappedText) -> Vec<MappedText> {
-        // In `--bind *` and `~*`, nobody means files.
+        // `--bind *` and `~*` are not meant to match files.
         let path =
             self.resolve(&pattern).filter(|_| pattern.contains(['/', '.']) && is_simple_pattern(&pattern));
         let Some(path) = path.filter(|_| self.spend(self.state.files.clone_size())) else {
@@ -362,7 +362,7 @@ impl Interpreter<'_, '_> {
                 self.edit(target, "this command");
                 continue;
             };
-            // We cannot see the image's directories, but nobody renames `a.conf` to `/etc/redis`.
+            // We cannot see the image's directories, but in `cp a.conf /etc/redis` the target must be one.
             let drops_extension = from.extension().is_some() && to.extension().is_none();
             let to = if is_into || drops_extension && self.test_file("-d", target).is_none() {
                 normalize(&to.join(base_name(source.trim_end_matches('/'))))
