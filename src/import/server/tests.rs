@@ -52,6 +52,10 @@ fn images_start_their_servers() {
         ("image: redis, command: --version", ""),
         ("image: redis, command: /data/b.conf, volumes: ['d:/data']", "protected-mode no; ?AnySetting"),
         ("image: valkey/valkey, environment: [VALKEY_EXTRA_FLAGS=--hz 5]", "protected-mode no; hz 5"),
+        (
+            "image: bitnami/redis-sentinel, volumes: ['./a.conf:/bitnami/redis-sentinel/conf/sentinel.conf']",
+            "hz 20; daemonize no",
+        ),
         ("image: oliver006/redis_exporter", ""),
         ("image: acme/flask-redis", ""),
         ("image: 'acme/my-redis:7.2', command: /b.conf --hz 5", "hz 5; ?AnySetting; ?AnySetting"),
