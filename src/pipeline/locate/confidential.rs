@@ -29,7 +29,7 @@ impl ConfidentialValues {
         let names =
             stack.servers.iter().flat_map(|server| [server.name(), server.path().display().to_string()]);
         let mut values = ConfidentialValues { server_names: names.collect(), ..Self::default() };
-        for (id, source) in stack.sources.with_ids().filter(|(_, source)| source.is_mapped()) {
+        for (id, _) in stack.sources.with_ids().filter(|(_, source)| source.is_mapped()) {
             let text = stack.sources.mapped_source(id);
             if !text.has(Provenance::Confidential) {
                 continue;
