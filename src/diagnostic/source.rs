@@ -145,7 +145,7 @@ impl Source {
 /// The files of one compilation: up to 4 GiB each. A clone shares their text.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
-    sources: Vec<Arc<Source>>,
+    files: Vec<Arc<Source>>,
     /// What readers know must not be printed, such as the values of a Secret.
     pub(crate) secret_spans: Vec<Span>,
     /// The names of the variables that env files define.
@@ -163,8 +163,8 @@ impl Sources {
         text: impl Into<String>,
         syntax: Syntax,
     ) -> SourceId {
-        let id = SourceId(offset(self.sources.len()));
-        self.sources.push(Arc::new(Source { syntax, ..Source::new(name.into(), text.into()) }));
+        let id = SourceId(offset(self.files.len()));
+        self.files.push(Arc::new(Source { syntax, ..Source::new(name.into(), text.into()) }));
         id
     }
 
@@ -172,8 +172,8 @@ impl Sources {
     /// [resolved](Self::resolve) before they are printed.
     pub(crate) fn add_mapped(&mut self, text: &MappedText, syntax: Syntax) -> SourceId {
         let source = Source::new(self.get(text.span().source).name.clone(), text.to_string());
-        self.sources.push(Arc::new(Source { syntax, map: Some(text.clone()), ..source }));
-        SourceId(offset(self.sources.len() - 1))
+        self.files.push(Arc::new(Source { syntax, map: Some(text.clone()), ..source }));
+        SourceId(offset(self.files.len() - 1))
     }
 
     /// The text at a span, with its origins.
@@ -196,12 +196,12 @@ impl Sources {
 
     /// Panics if `id` is from another `Sources`.
     pub fn get(&self, id: SourceId) -> &Source {
-        &self.sources[id.0 as usize]
+        &self.files[id.0 as usize]
     }
 
     /// The syntax of the file that contains `span`, or else of the first file.
     pub(crate) fn syntax(&self, span: Option<Span>) -> Syntax {
-        self.sources
+        self.files
             .get(span.unwrap_or_default().source.0 as usize)
             .map_or(Syntax::Spec, |source| source.syntax)
     }
@@ -236,7 +236,7 @@ impl Sources {
 
     /// Every file in the order it was added.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Source> {
-        self.sources.iter().map(Arc::as_ref)
+        self.files.iter().map(Arc::as_ref)
     }
 
     pub(crate) fn with_ids(&self) -> impl Iterator<Item = (SourceId, &Source)> {

@@ -95,3 +95,24 @@ fn stage(path: &Path, bytes: &[u8]) -> io::Result<NamedTempFile> {
     staged.as_file().sync_all()?;
     Ok(staged)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_written_if_one_file_changed_after_it_was_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let on_disk = [("a", "old"), ("b", "saved by an editor")];
+        for (name, text) in on_disk {
+            fs::write(dir.path().join(name), text).unwrap();
+        }
+        let reader = ConfinedReader::for_dir(&dir.path().canonicalize().unwrap());
+        let error =
+            rewrite_files(&reader, [("a", "old", "new"), ("b", "old", "new")].into_iter()).unwrap_err();
+        assert!(error.starts_with("b changed in the meantime: nothing was written"), "{error}");
+        for (name, text) in on_disk {
+            assert_eq!(fs::read_to_string(dir.path().join(name)).unwrap(), text);
+        }
+    }
+}

@@ -18,11 +18,11 @@ fn fixes_keep_the_notation_of_the_command() {
         (r#"["redis-server", "--gopher-enabled", "no"]"#, r#"["redis-server"]"#),
         ("[--gopher-enabled, 'no', --hz, '20']", "[--hz, '20']"),
         ("\n      - redis-server\n      - --gopher-enabled\n      - 'no'", "\n      - redis-server"),
-        ("[--maxclients, 2k]", r#"[--maxclients, "2000"]"#),
-        ("redis-server --maxclients $FROM_ENV", "redis-server --maxclients $FROM_ENV"),
+        ("[--timeout, 1h]", r#"[--timeout, "3600"]"#),
+        ("redis-server --timeout $FROM_ENV", "redis-server --timeout $FROM_ENV"),
     ] {
         let file = |command| compose("7.4", &format!("command: {command}"));
-        let dir = temp_dir_with(&[("compose.yaml", &file(before)), (".env", "FROM_ENV=2k\n")]);
+        let dir = temp_dir_with(&[("compose.yaml", &file(before)), (".env", "FROM_ENV=1h\n")]);
         let run = run_in(dir.path(), &["check", "--fix"]);
         assert_eq!(fs::read_to_string(dir.path().join("compose.yaml")).unwrap(), file(after), "{run:?}");
     }

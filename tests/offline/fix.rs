@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -189,43 +189,6 @@ fn assert_fix_keeps_metadata(dir: &TempDir) {
     let before = ownership();
     assert_eq!(run_check_fix(dir.path(), &["x.toml"]).status.code(), Some(0));
     assert_eq!((ownership(), read(dir, "x.toml")), (before, with_fixes(UNFORMATTED)));
-}
-
-/// A named pipe among the inputs blocks the binary while the test modifies the spec.
-#[test]
-fn concurrently_modified_files_are_not_overwritten() {
-    let other = "format = 1\nname = \"y\"\nhosts.a.address = \"127.0.0.1\"\n[redis.s]\nversion = \"7.2\"\n\
-                 topology = \"standalone\"\nhosts = [\"a\"]\nconfig.slave-priority = 90\n";
-    let changing = other.replace("\"y\"", "\"x\"");
-    let dir = temp_dir_with(&[("x.toml", &changing), ("y.toml", other)]);
-    let (pipe, file) = (dir.path().join("pipe.toml"), dir.path().join("x.toml"));
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let mut command = cachewright();
-    command
-        .current_dir(dir.path())
-        .args(["check", "--fix", "y.toml", "x.toml", "pipe.toml"])
-        .stdin(Stdio::null());
-    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let saved = format!("{changing}# saved\n");
-    // The binary opens the pipe after it has read the spec, and again after each fix. The thread ends with the test
-    // process, when nothing opens the pipe any more.
-    let save = saved.clone();
-    std::thread::spawn(move || {
-        while let Ok(mut spec) = std::fs::OpenOptions::new().write(true).open(&pipe) {
-            std::fs::write(&file, &save).unwrap();
-            let _ = std::io::Write::write_all(&mut spec, b"format = 1\n");
-            drop(spec);
-            // Give the reader time to see EOF before the pipe is opened again.
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
-    });
-    let run = child.wait_with_output().unwrap();
-    assert_eq!(run.status.code(), Some(2), "{run:?}");
-    let printed = text(&run.stderr);
-    assert!(printed.contains("x.toml changed in the meantime: nothing was written"), "{printed}");
-    assert!(!printed.contains("fixed"), "{printed}");
-    assert_eq!(read(&dir, "x.toml"), saved);
-    assert_eq!(read(&dir, "y.toml"), other, "all or nothing");
 }
 
 /// A messy spec with every kind of layout that TOML has, and something to fix in each.

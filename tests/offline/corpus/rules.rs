@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::import::{ConfigKind, Stack};
+use cachewright::import::Stack;
 use cachewright::pipeline::existing::check_stack;
 use cachewright::report::{self, PrintOptions};
 use cachewright::spec::Date;
 
 use crate::support::corpus::Corpus;
-use crate::support::spec_files::SpecFiles;
 
 /// Checks every file, and returns the path and rule name of each diagnostic. No report may show a password.
 fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
@@ -18,10 +17,6 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
         let path = &file.path;
         let today = Date { year: 2026, month: 12, day: 1 };
         let text = std::fs::read_to_string(path).unwrap();
-        let Some(kind) = ConfigKind::detect(path, &text) else {
-            eprintln!("{}: not the configuration of a server", path.display());
-            continue;
-        };
         let compiled = check_stack(&Stack::from_memory(&[(&path.to_string_lossy(), &text)]), None, today);
 
         for finding in compiled.diagnostics.iter() {

@@ -98,12 +98,11 @@ impl<'p> Mounts<'p> {
             MountSource::Volume(name) if self.volume_users[name.as_str()] > 1 => {
                 unknown("it is on a volume that another service may fill")
             }
-            MountSource::Tmpfs => FileEntry::Directory,
             // The image, an earlier run or the user may have put files there.
             MountSource::Volume(_) | MountSource::Anonymous if !self.is_new_data_volume(spec) => {
                 unknown("it is on a volume")
             }
-            MountSource::Volume(_) | MountSource::Anonymous => FileEntry::Directory,
+            MountSource::Volume(_) | MountSource::Anonymous | MountSource::Tmpfs => FileEntry::Directory,
             MountSource::Config(resource) | MountSource::Secret(resource) => {
                 match ["file", "content", "environment"].map(|key| resource[key].text()) {
                     [Some(path), ..] if matches!(spec.source, MountSource::Secret(_)) => {
