@@ -21,6 +21,8 @@ const DISTINCTIVE_PREFIXES: [&str; 10] = [
     "protected-mode",
     "sentinel monitor",
 ];
+/// Looking for typos is slow, so the file of another program is rejected after this many lines.
+const SAMPLE_LINES: usize = 50;
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +75,9 @@ pub(crate) fn is_server_config(text: &str) -> bool {
     let lines = code_lines(text.trim_start_matches('\u{feff}')).map(str::trim);
     // collectd's plugin blocks consist of `Port`, `Timeout` and the like.
     let has_blocks = lines.clone().any(|line| line.starts_with("</"));
-    lines.clone().all(is_sysconfig_line) || !has_blocks && is_majority(lines.map(is_config_line))
+    let recognized = lines.clone().map(is_config_line);
+    lines.clone().all(is_sysconfig_line)
+        || !has_blocks && is_majority(recognized.clone().take(SAMPLE_LINES)) && is_majority(recognized)
 }
 
 /// Whether a file is meant for a server, although most of its lines are wrong, as in `maxmemory=1gb`.

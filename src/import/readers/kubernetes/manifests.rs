@@ -81,7 +81,7 @@ impl Manifests {
                 parse_or_report(&input.text, loader)
             } else {
                 // Mistakes in the manifests of other programs are not ours to report.
-                Yaml::parse(&input.text).unwrap_or_default()
+                Yaml::parse(&without_crds(&input.text)).unwrap_or_default()
             };
             for document in &documents {
                 manifests.add_document(document, loader);
@@ -143,10 +143,23 @@ impl Manifests {
     }
 }
 
+/// Custom resource definitions are megabytes of schema in many install manifests, and never configure a server.
+fn without_crds(text: &MappedText) -> MappedText {
+    const KIND: &str = "\nkind: CustomResourceDefinition\n";
+    if !text.contains(KIND) {
+        return text.clone();
+    }
+    // A separator with a comment after it leaves several documents in one piece.
+    let is_crd =
+        |document: &str| document.contains(KIND) && !document.trim_end_matches("---\n").contains("\n---");
+    let documents = text.split_inclusive("\n---\n").filter(|document| !is_crd(document));
+    documents.map(|document| text.slice_ref(document)).collect()
+}
+
 /// Masks the line of a syntax error if it may be in a Secret.
 fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
     let mut errors = Diagnostics::default();
-    let documents = Yaml::parse_or_report(text, &mut errors);
+    let documents = Yaml::parse_or_report(&without_crds(text), &mut errors);
     if let Some(error) = errors.iter().find_map(Diagnostic::span).filter(|_| text.contains("Secret")) {
         let source = loader.sources.get(error.source);
         let line = text.slice(source.line_range(source.line_column(error.start).line));
