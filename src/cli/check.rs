@@ -177,10 +177,7 @@ fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
 }
 
 fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
-    for report in reports {
-        let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
-        output.print(report::human::render_findings(report.diagnostics, report.sources, &options));
-    }
+    output.print(report::repeats::render_findings(reports, output.stdout_uses_color()));
     output.print(inventory.table());
     for path in &run.skipped {
         output.print(report::human::skipped_line(&path.to_string_lossy()));

@@ -27,22 +27,13 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
     if diagnostics.is_empty() {
         return String::new();
     }
-    render_findings(diagnostics, sources, options) + &summary(diagnostics, sources)
-}
-
-/// Like [`render`], without the summary.
-pub(crate) fn render_findings(
-    diagnostics: &Diagnostics,
-    sources: &Sources,
-    options: &PrintOptions,
-) -> String {
     let printer = DiagnosticPrinter::new(sources, options);
     let mut out = String::new();
     for diagnostic in diagnostics.iter() {
         out.push_str(&printer.message(diagnostic));
         out.push_str("\n\n");
     }
-    out
+    out + &summary(diagnostics, sources)
 }
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
@@ -137,14 +128,14 @@ struct LabeledSpan<'a> {
     label: Option<&'a str>,
 }
 
-struct DiagnosticPrinter<'a> {
+pub(super) struct DiagnosticPrinter<'a> {
     sources: &'a Sources,
     redaction: Redaction,
     renderer: Renderer,
 }
 
 impl<'a> DiagnosticPrinter<'a> {
-    fn new(sources: &'a Sources, options: &PrintOptions) -> Self {
+    pub(super) fn new(sources: &'a Sources, options: &PrintOptions) -> Self {
         let renderer = if options.color { Renderer::styled() } else { Renderer::plain() };
         let redaction = Redaction::new(sources, options.redact);
         DiagnosticPrinter { sources, redaction, renderer: renderer.term_width(RENDERER_WIDTH) }
@@ -164,7 +155,7 @@ impl<'a> DiagnosticPrinter<'a> {
             .collect()
     }
 
-    fn message(&self, diagnostic: &Diagnostic) -> String {
+    pub(super) fn message(&self, diagnostic: &Diagnostic) -> String {
         let severity = match diagnostic.level {
             Level::Error => Severity::ERROR,
             Level::Warning => Severity::WARNING,
@@ -256,7 +247,7 @@ impl<'a> DiagnosticPrinter<'a> {
         escape_controls(&self.redaction.redact_message(text)).into_owned()
     }
 
-    fn sanitize_line(&self, text: &str) -> String {
+    pub(super) fn sanitize_line(&self, text: &str) -> String {
         escape_controls_inline(&self.redaction.redact_message(text)).into_owned()
     }
 }

@@ -18,6 +18,7 @@ mod messages;
 pub(crate) mod placement;
 pub mod reference;
 pub mod render;
+pub(crate) mod repeats;
 pub mod rules;
 pub(crate) mod table;
 pub(crate) mod why;
