@@ -22,7 +22,7 @@ pub use kind::ConfigKind;
 pub use loader::Stack;
 pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
 pub(crate) use process::shell::is_name_char;
-pub(crate) use readers::compose::compose_projects;
+pub(crate) use readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub(crate) use readers::live::server_from_state;
 pub use server::ExistingServer;
 pub(crate) use to_spec::*;

@@ -1,5 +1,6 @@
 //! The steps of `check`: find the inputs, check each, and drop repeated and allowed findings.
 
+mod fragments;
 mod inventory;
 
 use std::collections::BTreeSet;
@@ -13,8 +14,8 @@ use super::layers::{SplitInputs, split_layers};
 use super::{Compiled, compile, silence};
 use crate::diagnostic::{Diagnostic, Rule, builtin};
 use crate::files::{ConfinedReader, Excludes};
-use crate::import::InputFormat;
 use crate::import::format::mentions_server;
+use crate::import::{InputFormat, Stack};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
 
@@ -53,7 +54,11 @@ pub(crate) fn check_inputs(
     let found_specs = found.found_specs.into_iter().map(check_spec).filter(|(_, spec)| is_spec(spec));
     let specs = found.named_specs.into_iter().map(check_spec).chain(found_specs).collect();
     let stacks = found.stacks.into_iter().map(|(group, stack)| {
-        let mut checked = check_stack(&stack, options.release, options.today);
+        let check = |stack: &Stack| check_stack(stack, options.release, options.today);
+        let mut checked = match group.format() {
+            InputFormat::Conf if !group.is_named() => fragments::check_loose_files(stack, check),
+            _ => check(&stack),
+        };
         // The chart has a finding and a row of its own. Its values only add their mistakes.
         if group.format() == InputFormat::HelmValues
             && found.unread.iter().any(|file| file.is_chart_of(group.name()))

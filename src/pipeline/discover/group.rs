@@ -7,7 +7,10 @@ use super::{InputText, parent};
 use crate::diagnostic::{Span, builtin};
 use crate::files::ConfinedReader;
 use crate::import::format::{file_name, mentions_server};
-use crate::import::{ExistingServer, InputFormat, Loader, Stack, compose_projects};
+use crate::import::{
+    ExistingServer, InputFormat, Loader, Stack, compose_projects, is_compose_override,
+    is_default_compose_file,
+};
 use crate::pipeline::fix::CanonicalReader;
 
 /// With digits, these mark a directory as one node of a set, unlike `staging` and `production`.
@@ -33,6 +36,11 @@ impl Group {
         self.inputs[0].format
     }
 
+    /// Whether it is on the command line.
+    pub(crate) fn is_named(&self) -> bool {
+        self.inputs[0].is_named
+    }
+
     pub(crate) fn read_into(&self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let files: Vec<_> = self.inputs.iter().map(|input| loader.add(&input.path, &input.text)).collect();
         for config in &self.nearby_configs {
@@ -47,7 +55,7 @@ impl Group {
         let mut loader = Loader::new(&files);
         let servers = self.read_into(&mut loader);
         let mut stack = loader.finish(servers);
-        if stack.servers.is_empty() && !self.inputs[0].is_named {
+        if stack.servers.is_empty() && !self.is_named() {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image =
                 |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
@@ -86,7 +94,10 @@ pub(super) fn read_groups(
     let inputs = all.iter().filter(|input| input.format == format);
     let groups = match format {
         InputFormat::Compose => {
-            group_by(inputs, |input| parent(&input.path)).iter().flat_map(projects).collect()
+            let defaults = inputs.clone().filter(|input| is_default_compose_file(&input.path));
+            let defaults = defaults.map(|input| (parent(&input.path), input)).collect();
+            let dirs = group_by(inputs, |input| parent(&input.path));
+            dirs.iter().flat_map(projects).map(|project| with_base_above(project, &defaults)).collect()
         }
         InputFormat::Kubernetes => group_by(inputs, |input| parent(&input.path)),
         InputFormat::Systemd => inputs.map(|unit| unit_with_configs(unit, all)).collect(),
@@ -115,6 +126,15 @@ fn projects(dir: &Group) -> Vec<Group> {
     let files: Vec<(&Path, &str)> = dir.inputs.iter().map(|input| (&*input.path, &*input.text)).collect();
     let project = |indexes: &Vec<usize>| Group::new(indexes.iter().map(|index| &dir.inputs[*index]));
     compose_projects(&files).iter().map(project).collect()
+}
+
+/// Puts an override such as `ci/compose.yaml` on top of the nearest default file in a directory above it.
+fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -> Group {
+    let base = project.name().ancestors().skip(2).find_map(|dir| defaults.get(dir).copied());
+    if let Some(base) = base.filter(|base| is_compose_override(&project.inputs[0].text, &base.text)) {
+        project.inputs.insert(0, base.clone());
+    }
+    project
 }
 
 /// In a directory tree, the reader finds the files near a unit by itself.

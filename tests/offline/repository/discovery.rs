@@ -11,6 +11,7 @@ fn hidden_directories_count_but_ignored_and_foreign_files_do_not() {
         ("build/compose.yaml", COMPOSE),
         ("node_modules/a/compose.yaml", COMPOSE),
         ("old/compose.yaml", COMPOSE),
+        ("parser/testdata/compose.yaml", COMPOSE),
         ("supervisor/redis.conf", "[program:redis]\ncommand=redis-server\n"),
         ("vpn.conf", "port 1194\nuser nobody\n"),
         ("Cargo.toml", "[dependencies]\nredis = '1'\n"),

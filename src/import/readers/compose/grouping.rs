@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::project::services;
 use crate::diagnostic::{MappedText, Span};
+use crate::import::format::mentions_server;
 use crate::import::yaml::Yaml;
 
 /// The override files that Compose looks for, by priority. Empty unless it reads `path` by default.
@@ -15,10 +16,10 @@ pub(super) fn override_files(path: &Path) -> Vec<PathBuf> {
         "docker-compose.override.yml",
         "docker-compose.override.yaml",
     ];
-    names.iter().filter(|_| is_default_file(path)).map(|name| path.with_file_name(name)).collect()
+    names.iter().filter(|_| is_default_compose_file(path)).map(|name| path.with_file_name(name)).collect()
 }
 
-fn is_default_file(path: &Path) -> bool {
+pub(crate) fn is_default_compose_file(path: &Path) -> bool {
     path.file_stem().is_some_and(|stem| stem == "compose" || stem == "docker-compose")
 }
 
@@ -30,7 +31,7 @@ pub(crate) fn compose_projects(files: &[(&Path, &str)]) -> Vec<Vec<usize>> {
         return vec![vec![0]];
     }
     let outlines: Vec<Outline> = files.iter().map(|(_, text)| Outline::parse(text)).collect();
-    let default = files.iter().position(|(path, _)| is_default_file(path));
+    let default = files.iter().position(|(path, _)| is_default_compose_file(path));
     let candidates = default.map(|default| override_files(files[default].0)).unwrap_or_default();
     let automatic = candidates.iter().find_map(|name| files.iter().position(|(path, _)| path == name));
     let mut defined_in = BTreeMap::new();
@@ -50,6 +51,15 @@ pub(crate) fn compose_projects(files: &[(&Path, &str)]) -> Vec<Vec<usize>> {
         bases
     };
     (0..files.len()).filter(|index| Some(*index) != automatic).map(project).collect()
+}
+
+/// Whether a file leaves the image of a server to `base`.
+pub(crate) fn is_compose_override(text: &str, base: &str) -> bool {
+    if !mentions_server(text) || text.contains("include:") {
+        return false;
+    }
+    let server = Outline::parse(text).partial.into_iter().find(|name| mentions_server(name));
+    server.is_some_and(|name| Outline::parse(base).complete.contains(&name))
 }
 
 /// The names of a file's services.

@@ -12,7 +12,7 @@ mod service;
 mod tests;
 mod unset_variable;
 
-pub(crate) use grouping::compose_projects;
+pub(crate) use grouping::{compose_projects, is_compose_override, is_default_compose_file};
 use project::{Project, Service};
 
 use super::variables::{LimitExceeded, SERVER_BYTES};
