@@ -132,6 +132,8 @@ pub enum SettingsPlace {
     Span(Span),
     /// The variable in which an image takes flags.
     Variable(&'static str),
+    /// The field of an operator's resource.
+    Field(&'static str),
     /// The server has no settings yet.
     Command,
 }

@@ -15,12 +15,19 @@ impl ExistingServer {
         let is_identity = |name: &str| {
             name.contains("announce-") || name.starts_with("sentinel known-") || name == "sentinel myid"
         };
+        let matters =
+            |unknown: &Unknown| !matches!(&unknown.scope, UnknownScope::Setting(name) if is_identity(name));
         let is_worth_reporting = |value: &Unknown| {
-            !matches!(&value.scope, UnknownScope::Setting(name) if is_identity(name))
+            matters(value)
                 && !self.unknowns.iter().any(|other| other.scope == value.scope || other.span == value.span)
         };
         let values = self.unknown_values(sources).into_iter().filter(is_worth_reporting);
-        self.unknowns.iter().cloned().chain(values.take(MAX_REPORTED_VALUES)).collect()
+        self.unknowns
+            .iter()
+            .filter(|unknown| matters(unknown))
+            .cloned()
+            .chain(values.take(MAX_REPORTED_VALUES))
+            .collect()
     }
 
     /// One entry for each line with a placeholder that is not a password.

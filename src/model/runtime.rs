@@ -26,6 +26,8 @@ pub struct Runtime {
     pub image: Option<Spanned<&'static Image>>,
     /// The variable that takes options, if the image's own script starts the server.
     pub flags_variable: Option<&'static str>,
+    /// The field of an operator's resource that holds settings, or refers to them.
+    pub settings_field: Option<&'static str>,
     /// Whether an operator or chart creates the pod. Its mounts, ports and probes are then unknown.
     pub is_managed: bool,
     pub workload: Option<Spanned<Workload>>,

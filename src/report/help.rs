@@ -31,6 +31,7 @@ pub(super) fn render_for(help: &Help, diagnostic: &Diagnostic, sources: &Sources
             format!(" (its settings are at {}:{})", position.file, position.start.line)
         }
         Some(SettingsPlace::Variable(name)) => format!(" in the variable `{name}`"),
+        Some(SettingsPlace::Field(name)) => format!(" through the resource's `{name}`"),
         Some(SettingsPlace::Command) => " in the server's command".to_owned(),
         None => String::new(),
     };

@@ -1,4 +1,4 @@
-//! Detects a pinned patch release with known serious vulnerabilities.
+//! Detects a pinned patch release with known serious vulnerabilities, or an image of a version that gets no fixes.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -31,17 +31,17 @@ fn check_version(
     version_span: Span,
     is_set: impl Fn(&str) -> bool,
 ) -> Option<Diagnostic> {
-    // Without an exact patch release, the servers may already have the fixes.
-    if target.versions.first != target.versions.last {
+    // An image has the upstream release, without a distribution's fixes.
+    let is_image = model.runtime.as_ref().is_some_and(Runtime::is_container);
+    if !is_image && target.versions.first != target.versions.last {
         return None;
     }
-    let (engine, release) = (target.engine, target.versions.first);
+    let (engine, release) = (target.engine, target.versions.last);
     let exposure = known_vulnerabilities(engine, release, is_set)?;
-    let title = format!("{} {release} has serious known vulnerabilities", engine.title());
+    let title = format!("{} {} has serious known vulnerabilities", engine.title(), target.versions);
     let mut diagnostic =
         Diagnostic::new(RULE, version_span, title).help(exposure.upgrade_advice(engine, release));
-    // An image has the upstream release, without a distribution's fixes.
-    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+    if is_image {
         return Some(summarize(diagnostic, exposure.vulnerabilities));
     }
     diagnostic.notes.extend(exposure.vulnerabilities.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));

@@ -86,7 +86,7 @@ impl<'a> ContainerImage<'a> {
 
     fn complete_custom(&self, server: &mut ExistingServer) {
         if let Some(Product::Fork(title)) = self.product {
-            let reason = format!("it runs {title}, which cachewright does not check");
+            let reason = format!("it runs {title}, which cachewright does not support");
             let scopes = [UnknownScope::AnyLine, UnknownScope::Version, UnknownScope::Runtime];
             server.unknowns = scopes.map(|scope| Unknown::new(scope, self.span, &reason)).into();
             return;

@@ -228,7 +228,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         if let Some(line) = unknown.first() {
             self.add_unknown(line.slice_ref(line.trim()).span(), "this line is filled in later");
         }
-        std::iter::once(text.slice(0..0)).chain(known).collect()
+        std::iter::once(text.slice(0..0)).chain(known.into_iter().map(replace_unknown_hashes)).collect()
     }
 
     fn add_unread(&mut self, scope: UnknownScope, file: UnreadConfig) {
@@ -247,6 +247,21 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
     fn add_unknown(&mut self, span: Span, reason: impl Into<String>) {
         self.server.unknowns.push(Unknown::new(UnknownScope::AnySetting, span, reason));
     }
+}
+
+/// Turns the ACL rule `#${HASH}`, which does not parse, into the unknown password that it stands for.
+fn replace_unknown_hashes(line: MappedText) -> MappedText {
+    if !line.starts_with("user ") || !line.contains(" #${") {
+        return line;
+    }
+    let replace = |word: &str| {
+        let (rule, space) = word.split_at(word.trim_end().len());
+        let (name, rule) = (rule.strip_prefix("#${")?.strip_suffix('}')?, line.slice_ref(rule));
+        let password = MappedText::unknown(&format!("PASSWORD_OF_{name}"), rule.span());
+        let parts = [MappedText::derived(">", rule.span()), password, line.slice_ref(space)];
+        rule.has(Provenance::Unknown).then(|| parts.into_iter().collect::<MappedText>())
+    };
+    line.split_inclusive(' ').map(|word| replace(word).unwrap_or_else(|| line.slice_ref(word))).collect()
 }
 
 /// `etc/redis/a.conf`, `redis/a.conf` and `a.conf` for `/etc/redis/a.conf`.

@@ -23,10 +23,15 @@ pub(super) fn diagnostic(server: &CheckedServer) -> Option<Diagnostic> {
     let reasons: Vec<&Unknown> =
         server.unknowns.iter().filter(|unknown| seen.insert(&unknown.reason)).collect();
     let (first, others) = reasons[..reasons.len().min(MAX_REASONS)].split_first()?;
-    let title = format!("`{}` is only partly checked: {}", server.name.value, first.reason);
+    let extent = if server.is_fork { "not" } else { "only partly" };
+    let title = format!("`{}` is {extent} checked: {}", server.name.value, first.reason);
     let mut diagnostic = Diagnostic::new(builtin::PARTLY_CHECKED, first.span, title).owned_by(&server.name);
     for other in others {
-        diagnostic = diagnostic.related(other.span, &other.reason);
+        diagnostic = if other.span == first.span {
+            diagnostic.note(&other.reason)
+        } else {
+            diagnostic.related(other.span, &other.reason)
+        };
     }
     if reasons.len() > MAX_REASONS {
         diagnostic = diagnostic.note(format!("{MAX_REASONS} of {} reasons are shown", reasons.len()));

@@ -114,8 +114,11 @@ impl<'s> ServerCheck<'s> {
     fn can_run(&self, rule: &Rule) -> bool {
         match rule.needs {
             Needs::Settings => !self.is_everything_unknown(),
-            // `--version` may mean a distribution's package, which has backported fixes.
-            Needs::Runtime if rule == exposed_version::RULE => self.server.release.is_some(),
+            // `--version` may mean a distribution's package, which has backported fixes. A sentinel lacks the
+            // vulnerable commands.
+            Needs::Runtime if rule == exposed_version::RULE => {
+                self.server.release.is_some() && self.server.kind != ConfigKind::Sentinel
+            }
             Needs::Runtime => self.server.runtime.is_some(),
             Needs::Topology => self.server.runtime.is_some() && rule == unreachable_bind::RULE,
             Needs::Spec | Needs::Measurements => false,
@@ -125,7 +128,9 @@ impl<'s> ServerCheck<'s> {
     fn is_relevant(&self, diagnostic: &Diagnostic, certainty: Certainty) -> bool {
         if diagnostic.rule == ignored_requirepass::RULE {
             // The model cannot tell `user` lines, which leave the default user alone, from an ACL file.
-            self.server.declares_default_user()
+            self.server.declares_default_user() && !self.is_unknown("user")
+        } else if diagnostic.rule == exposed_version::RULE {
+            certainty != Certainty::Substitute
         } else if diagnostic.rule == builtin::IGNORED_DIRECTIVE {
             matches!(certainty, Certainty::Stated | Certainty::Assumed)
                 && diagnostic.span().is_none_or(|span| !STOCK_LINES.contains(&self.sources.line(span)))

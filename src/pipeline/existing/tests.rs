@@ -70,6 +70,8 @@ fn only_certain_errors_are_reported() {
         ("tls-port 1\ninclude /missing.conf\n", "partly-checked a.conf:2"),
         ("hz many\ninclude /missing.conf\n", "invalid-value a.conf:1, partly-checked a.conf:2"),
         ("cluster-enabled yes\nreplicaof other 1\n", "contradictory-settings a.conf:2"),
+        ("user default on #${HASH} ~* &* +@all\n", ""),
+        ("requirepass a\naclfile /missing.acl\n", "partly-checked a.conf:2"),
         ("port REDIS_PORT\n", "partly-checked a.conf:1"),
         // Redis 6.0 accepts these.
         ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
@@ -85,6 +87,7 @@ fn an_image_is_only_judged_by_what_is_known() {
         ("redis:7.2", "--maxmemory ${LIMIT:?}", "partly-checked compose.yaml:4"),
         ("redis:7.2", "--requirepass ${WORD:?} --replica-announce-ip ${IP:?}", ""),
         ("redis:7.2", "--replicaof localhost 6380", "wrong-primary compose.yaml:4"),
+        ("redis:7.0", "--hz 10", "exposed-version compose.yaml:3"),
         ("redis:5", "--hz 10", "partly-checked compose.yaml:3"),
         ("redis:99.0", "--new-setting 1", "partly-checked compose.yaml:4"),
         ("redis:8.2", "--maxmemroy 1gb", "unknown-directive compose.yaml:4"),

@@ -30,7 +30,10 @@ pub(super) fn for_finding(diagnostic: &Diagnostic, server: &ExistingServer, sour
             let place = server.runtime.is_some().then_some(SettingsPlace::Span(span));
             Notation { place, ..notation_at(id, span, sources) }
         }
-        None => elsewhere(SettingsPlace::Command),
+        None => match server.runtime.as_ref().and_then(|runtime| runtime.settings_field) {
+            Some(field) => Notation { syntax: Syntax::RedisConf, ..elsewhere(SettingsPlace::Field(field)) },
+            None => elsewhere(SettingsPlace::Command),
+        },
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod discovery;
 mod help;
+mod noise;
 mod redaction;
 mod silencing;
 

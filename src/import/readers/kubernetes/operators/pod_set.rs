@@ -177,6 +177,10 @@ impl<'a> PodSet<'a> {
             FileEntry::File(self.config.clone()),
             name.span(),
         );
+        self.container.runtime.settings_field = TEMPLATES[self.operator]
+            .get("settings-field")
+            .filter(|_| !self.binary.ends_with("sentinel"))
+            .map(String::as_str);
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
         let pod = |ordinal| {
             let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };

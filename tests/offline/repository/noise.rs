@@ -1,0 +1,41 @@
+//! What is left out or shortened, so that the rest gets read.
+
+use super::Repository;
+
+#[test]
+fn fragments_are_checked_but_are_not_servers() {
+    let repository = Repository::new(&[
+        ("ci/compose.yaml", "services:\n  redis:\n    ports: ['6379:6379']\n"),
+        ("compose.yaml", "services:\n  redis:\n    image: redis:7.4\n"),
+        ("conf.d/open.conf", "bind 0.0.0.0\nprotected-mode yes\n"),
+        ("redis/memory.conf", "maxmemory lots\n"),
+        ("redis/network.conf", "bind 0.0.0.0\nprotected-mode yes\n"),
+        ("redis/security.conf", "requirepass a\n"),
+        ("users.acl", "user app on >a ~* +@read\nuser default off\n"),
+    ]);
+    assert_eq!(repository.column("", "servers", "file"), ["compose.yaml"]);
+    assert_eq!(repository.column("", "findings", "file"), ["ci/compose.yaml", "redis/memory.conf"]);
+}
+
+#[test]
+fn only_warnings_are_shortened_when_they_repeat() {
+    let files = ["a/redis.conf", "b/redis.conf", "c/redis.conf", "d/redis.conf"];
+    let out = Repository::new(&files.map(|name| (name, "tcp-keepalive 0\nhz many\n"))).run("check").out;
+    let texts = ["error[", "warning[", "1 more of `no-keepalive`:\n  --> d/redis.conf:1:1: "];
+    assert_eq!(texts.map(|text| out.matches(text).count()), [4, 3, 1], "{out}");
+}
+
+#[test]
+fn an_operator_is_advised_in_its_own_terms_after_any_definition() {
+    for separator in ["---", "--- # next"] {
+        let text = format!(
+            "apiVersion: v1\nkind: CustomResourceDefinition\n{separator}\n\
+             apiVersion: databases.spotahome.com/v1\nkind: RedisFailover\nmetadata: {{name: a}}\n\
+             spec:\n  redis:\n    resources:\n      limits:\n        memory: 1Gi\n"
+        );
+        let out = Repository::new(&[("a.yaml", &text)]).run("check").out;
+        for expected in ["a.yaml:11:", "`customConfig`", "6 servers: 1 warning"] {
+            assert!(out.contains(expected), "{out}");
+        }
+    }
+}
