@@ -251,13 +251,15 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
 
 /// Turns the ACL rule `#${HASH}`, which does not parse, into the unknown password that it stands for.
 fn replace_unknown_hashes(line: MappedText) -> MappedText {
-    if !line.starts_with("user ") || !line.contains(" #${") {
+    if !line.starts_with("user ") || !line.contains(" #${") || line.has(Provenance::Confidential) {
         return line;
     }
+    // Scripts reuse one variable for all users.
+    let user = line.split_whitespace().nth(1).unwrap_or_default().to_ascii_uppercase();
     let replace = |word: &str| {
         let (rule, space) = word.split_at(word.trim_end().len());
         let (name, rule) = (rule.strip_prefix("#${")?.strip_suffix('}')?, line.slice_ref(rule));
-        let password = MappedText::unknown(&format!("PASSWORD_OF_{name}"), rule.span());
+        let password = MappedText::unknown(&format!("PASSWORD_OF_{user}_{name}"), rule.span());
         let parts = [MappedText::derived(">", rule.span()), password, line.slice_ref(space)];
         rule.has(Provenance::Unknown).then(|| parts.into_iter().collect::<MappedText>())
     };

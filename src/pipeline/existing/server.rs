@@ -132,7 +132,8 @@ impl<'s> ServerCheck<'s> {
         } else if diagnostic.rule == exposed_version::RULE {
             certainty != Certainty::Substitute
         } else if diagnostic.rule == builtin::IGNORED_DIRECTIVE {
-            matches!(certainty, Certainty::Stated | Certainty::Assumed)
+            (certainty == Certainty::Stated
+                || certainty == Certainty::Assumed && !self.is_everything_unknown())
                 && diagnostic.span().is_none_or(|span| !STOCK_LINES.contains(&self.sources.line(span)))
         } else if diagnostic.rule == mute_subscriber::RULE {
             // It depends on `acl-pubsub-default`, whose default changed in 7.0.

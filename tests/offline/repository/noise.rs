@@ -8,6 +8,7 @@ fn fragments_are_checked_but_are_not_servers() {
         ("ci/compose.yaml", "services:\n  redis:\n    ports: ['6379:6379']\n"),
         ("compose.yaml", "services:\n  redis:\n    image: redis:7.4\n"),
         ("conf.d/open.conf", "bind 0.0.0.0\nprotected-mode yes\n"),
+        ("redis/io.conf", "io-threads-do-reads no\n"),
         ("redis/memory.conf", "maxmemory lots\n"),
         ("redis/network.conf", "bind 0.0.0.0\nprotected-mode yes\n"),
         ("redis/security.conf", "requirepass a\n"),
