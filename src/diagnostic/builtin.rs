@@ -36,6 +36,10 @@ declare_rule! {
     "ignored-directive", group: Settings, level: Warning, enabled: ByDefault, needs: Settings
 }
 declare_rule! {
+    INVALID_COMMAND,
+    "invalid-command", group: Settings, level: Error, enabled: Always, needs: Runtime
+}
+declare_rule! {
     INVALID_ACL,
     "invalid-acl", group: Acl, level: Error, enabled: Always, needs: Settings
 }

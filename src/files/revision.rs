@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -71,7 +72,7 @@ impl GitTree {
 }
 
 fn not_in_revision() -> FileError {
-    FileError::Git("it does not exist in that revision".to_owned())
+    io::Error::new(io::ErrorKind::NotFound, "it does not exist in that revision").into()
 }
 
 /// Runs git at the top of the working tree. A commit can disguise any subdirectory as a bare repository, with its own

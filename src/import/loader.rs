@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::format::code_lines;
+use super::process::ClientChanges;
 use super::{ExistingServer, InputFormat, readers};
 use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
 pub(crate) use crate::spec::normalize;
@@ -79,6 +80,8 @@ pub(crate) struct Loader<'a> {
     pub diagnostics: Diagnostics,
     /// The work spent on following scripts, which is limited for the whole stack.
     pub(super) script_work: usize,
+    /// Collected until all servers of a group are read.
+    pub(super) client_changes: ClientChanges,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -89,6 +92,7 @@ impl<'a> Loader<'a> {
             sources: Sources::default(),
             diagnostics: Diagnostics::default(),
             script_work: 0,
+            client_changes: ClientChanges::default(),
             loaded: BTreeMap::new(),
         }
     }
@@ -97,12 +101,14 @@ impl<'a> Loader<'a> {
     pub(crate) fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
         let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
         let input = self.add(path, text);
-        readers::read(format, &[input], self)
+        self.read_group(format, &[input])
     }
 
     /// The servers in files that belong together.
     pub(crate) fn read_group(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
-        readers::read(format, inputs, self)
+        let mut servers = readers::read(format, inputs, self);
+        std::mem::take(&mut self.client_changes).apply_to(&mut servers);
+        servers
     }
 
     /// Registers a file that the caller has read.

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::diagnostic::{Span, Spanned};
+use crate::diagnostic::{MappedText, Span, Spanned};
 use crate::servers::catalog::image::Image;
 
 /// What starts a server.
@@ -63,6 +63,10 @@ pub struct Runtime {
     pub image_directives: Vec<Span>,
     /// Passwords that reach the server as the text `$NAME`.
     pub unexpanded_passwords: Vec<Span>,
+    /// Whether `unset-variable` reports that its password is empty.
+    pub has_unset_password: bool,
+    /// The names and keys of the Secrets that its variables come from.
+    pub secret_references: Vec<MappedText>,
     /// Directives that need a directory which certainly does not exist.
     pub missing_dirs: Vec<(&'static str, PathBuf)>,
     /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
@@ -149,6 +153,8 @@ pub struct Mount {
     /// The absolute path that the server sees.
     pub path: PathBuf,
     pub storage: Storage,
+    /// What identifies the storage: a volume, claim, host path or Secret, and a path in it.
+    pub source: Vec<MappedText>,
     pub is_read_only: bool,
     /// A single mounted file cannot be replaced by a rename.
     pub is_single_file: bool,
@@ -160,7 +166,15 @@ pub struct Mount {
 impl Mount {
     /// A writable directory that no other server uses.
     pub(crate) fn new(path: PathBuf, storage: Storage, span: Span) -> Self {
-        Mount { path, storage, is_read_only: false, is_single_file: false, shared_with: None, span }
+        Mount {
+            path,
+            storage,
+            is_read_only: false,
+            is_single_file: false,
+            shared_with: None,
+            source: Vec::new(),
+            span,
+        }
     }
 }
 

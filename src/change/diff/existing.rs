@@ -3,19 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::runtime::{DATA_MOVES, RuntimePart};
 use super::{Diff, DiffSide, diff_with};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::check::Checked;
 use crate::diagnostic::{Provenance, Sources, Span, Syntax};
 use crate::import::{ConfigKind, ExistingServer, Stack};
-use crate::model::runtime::{Runtime, Storage};
+use crate::model::runtime::Runtime;
 use crate::model::{AnyNode, Model, Origin, SettingValue};
 use crate::servers::catalog::directive;
 use crate::servers::catalog::memcached::{option, option_by_short_flag};
 
-const DATA_MOVES: &str =
-    "the server starts empty unless its data is in the new place: stop it, and copy the files";
+/// A spec has no setting for these, so they are compared as written.
+const STRUCTURAL_DIRECTIVES: [&str; 3] = ["rename-command", "sentinel rename-command", "replicaof"];
 
 /// Existing servers with the spec that was imported from them.
 pub(crate) struct ImportedSide {
@@ -69,8 +70,9 @@ fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &m
         Subject::Server => false,
         _ => new.server.kind != ConfigKind::Acl,
     });
-    for name in old.side.lost_directives.union(&new.side.lost_directives).filter(|name| is_edited(name)) {
-        let subject = Subject::Setting(name.clone());
+    let lost = old.side.lost_directives.union(&new.side.lost_directives).map(String::as_str);
+    for name in lost.chain(STRUCTURAL_DIRECTIVES).filter(|name| is_edited(name)) {
+        let subject = Subject::Setting(name.to_owned());
         changes.retain(|change| change.subject != subject);
         let change =
             Change::new(subject, ChangeClass::Changed, ComparedValue::Unknown, ComparedValue::Unknown);
@@ -79,7 +81,13 @@ fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &m
     for change in &mut *changes {
         adapt(change, old, new);
     }
-    changes.extend(runtime_changes(old, new));
+    if let Some((old, new)) = old.runtime().zip(new.runtime()) {
+        let has_new_version = changes.iter().any(|change| change.subject == Subject::Version);
+        let parts = RuntimePart::ALL
+            .into_iter()
+            .filter(|part| !(has_new_version && matches!(part, RuntimePart::Image)));
+        changes.extend(parts.filter_map(|part| part.change(old, new)));
+    }
 }
 
 fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>) {
@@ -90,7 +98,11 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     for (value, server) in [(&mut change.live, old), (&mut change.wanted, new)] {
         let is_secret =
             server.node.setting(&name).is_some_and(|set| matches!(set.value, SettingValue::Secret(_)));
-        if is_secret || matches!(change.subject, Subject::Password(_)) {
+        let is_login = matches!(&change.subject, Subject::Watch(option) if option.ends_with("-pass"));
+        if is_secret
+            || is_login && *value != ComparedValue::Absent
+            || matches!(change.subject, Subject::Password(_))
+        {
             *value = ComparedValue::Secret;
         }
     }
@@ -107,6 +119,9 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
         }
     }
     match name.as_str() {
+        "sentinel" if matches!(change.action, None | Some(Action::Manual(_))) => {
+            change.action = Some(Action::Restart)
+        }
         "dir" => change.action = Some(Action::risky_restart(DATA_MOVES)),
         "appendonly" if new.words(&name).last().is_some_and(|word| word.eq_ignore_ascii_case("yes")) => {
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
@@ -123,39 +138,6 @@ fn directive_name(subject: &Subject) -> Option<String> {
         Subject::Watch(_) => Some("sentinel".to_owned()),
         _ => None,
     }
-}
-
-/// A part of a container or unit, with the places that set it.
-type RuntimePart = (&'static str, fn(&Runtime) -> Vec<Span>);
-
-const VOLUMES: &str = "volumes";
-const RUNTIME_PARTS: [RuntimePart; 3] = [
-    ("memory limit", |runtime| runtime.memory_limit.iter().map(|limit| limit.span).collect()),
-    ("published ports", |runtime| runtime.ports.iter().map(|port| port.span).collect()),
-    (VOLUMES, |runtime| {
-        let volumes = runtime.mounts.iter().filter(|mount| mount.storage == Storage::Persistent);
-        volumes.filter(|mount| !mount.is_single_file && !mount.is_read_only).map(|mount| mount.span).collect()
-    }),
-];
-
-/// Compared as written, so that a volume's name counts and no variable's value is shown.
-fn runtime_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>) -> impl Iterator<Item = Change> {
-    RUNTIME_PARTS.into_iter().filter_map(|(name, spans)| {
-        let written = |server: &ImportedServer<'_>| {
-            let spans = spans(server.server.runtime.as_ref()?).into_iter();
-            let texts: BTreeSet<_> =
-                spans.map(|span| server.sources().slice(span).trim_matches(['"', '\''])).collect();
-            Some(if texts.is_empty() {
-                ComparedValue::Absent
-            } else {
-                ComparedValue::Text(Vec::from_iter(texts).join(", "))
-            })
-        };
-        let (before, after) = (written(old)?, written(new)?);
-        let action = if name == VOLUMES { Action::risky_restart(DATA_MOVES) } else { Action::Restart };
-        (before != after)
-            .then(|| Change::new(Subject::Runtime(name), ChangeClass::Changed, after, before).action(action))
-    })
 }
 
 struct ImportedServer<'m> {
@@ -179,6 +161,10 @@ impl ImportedServer<'_> {
         &self.side.stack.sources
     }
 
+    fn runtime(&self) -> Option<(&Runtime, &Sources)> {
+        Some((self.server.runtime.as_ref()?, self.sources()))
+    }
+
     /// The lines that set a directive or memcached option, under any of its names. Their spans are not resolved.
     fn lines(&self, name: &str) -> Vec<Span> {
         let canonical = |written: &str| {
@@ -193,6 +179,7 @@ impl ImportedServer<'_> {
         };
         let wanted = canonical(name);
         let lines = self.server.lines().filter(|(_, line)| canonical(&line.name.to_string_lossy()) == wanted);
+        let lines = lines.filter(|(_, line)| !name.contains(' ') || line.setting_name() == name);
         let acl_file = self.server.acl_file.iter().filter(|_| name == "user");
         let users = acl_file
             .flat_map(|(id, file)| file.users().map(|(_, user)| Sources::span(*id, user.name.span.range())));
@@ -201,7 +188,12 @@ impl ImportedServer<'_> {
     }
 
     fn words(&self, name: &str) -> Vec<&str> {
-        self.lines(name).into_iter().flat_map(|span| self.sources().slice(span).split_whitespace()).collect()
+        // The name may be an alias. For memcached, it can include the value.
+        let skipped = usize::from(self.server.kind != ConfigKind::Memcached);
+        self.lines(name)
+            .into_iter()
+            .flat_map(|span| self.sources().slice(span).split_whitespace().skip(skipped))
+            .collect()
     }
 
     fn is_flag(&self, name: &str) -> bool {
@@ -216,9 +208,9 @@ impl ImportedServer<'_> {
     fn span_of(&self, subject: &Subject) -> Span {
         let span = match subject {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
-            Subject::Runtime(name) => {
-                let part = RUNTIME_PARTS.iter().find(|(other, _)| other == name);
-                part.zip(self.server.runtime.as_ref()).and_then(|((_, spans), runtime)| spans(runtime).pop())
+            Subject::Runtime(_) => {
+                let part = RuntimePart::ALL.into_iter().find(|part| part.subject() == *subject);
+                part.zip(self.runtime()).and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
             }
             _ => directive_name(subject).and_then(|name| self.lines(&name).pop()),
         };

@@ -6,6 +6,7 @@ mod files;
 mod groups;
 mod hidden;
 mod nodes;
+mod runtime;
 mod upgrade;
 
 pub(crate) use existing::{ImportedSide, diff_existing};

@@ -84,6 +84,7 @@ pub(super) fn password_help(server: &HostedServer<'_>) -> String {
     let variable = server.runtime.image.and_then(|image| image.value.password_variable.as_ref());
     let step = match (server.program, server.runtime.flags_variable, variable) {
         (Program::Memcached(_), ..) => "turn on SASL or `--auth-file`".to_owned(),
+        _ if server.runtime.declares_default_user => "set it in the ACL rules of `user default`".to_owned(),
         (_, Some(_), Some(variable)) => format!("set `{variable}`"),
         (_, Some(flags), None) => format!("pass it with `--requirepass` in `{flags}`"),
         _ if server.runtime.config_file.is_some() || server.runtime.is_managed => {

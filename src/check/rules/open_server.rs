@@ -132,7 +132,9 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
         (PortScope::LoadBalancer, _) => {
             (port.span, "published by a load balancer", "use a `ClusterIP` Service")
         }
-        (_, Platform::Kubernetes) => (port.span, "published on the nodes", "use a `ClusterIP` Service"),
+        (_, Platform::Kubernetes) => {
+            (port.span, "published on the nodes", "remove this, and use a `ClusterIP` Service")
+        }
         _ => (
             port.span,
             "published on all addresses of the host",
@@ -142,7 +144,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let (entry, label, remedy) = public_entry(server)?;
+    let (entry, label, remedy) = public_entry(server).filter(|_| !server.runtime.has_unset_password)?;
     let title = format!("anyone who can reach {server} can use it without a password");
     let mut diagnostic = match ignored_password(server) {
         Some(variable) => {

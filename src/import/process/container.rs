@@ -51,6 +51,7 @@ pub(in crate::import) struct ExecProbe {
 struct Startup {
     server_calls: Vec<Invocation>,
     unfollowed: Vec<Unknown>,
+    remote_changes: Vec<Unknown>,
     /// The paths of the image's own scripts that ran.
     image_scripts: Vec<MappedText>,
 }
@@ -62,11 +63,23 @@ impl Container {
         if image.product.is_none() && !self.is_built && !self.mentions_server() {
             return Vec::new();
         }
-        let startup = self.start(&image, loader);
+        let mut startup = self.start(&image, loader);
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
+            // Outside a pod, a client has no local server, so its host is one that we could not read.
+            let is_sidecar = self.runtime.platform == Platform::Kubernetes && self.runtime.network.is_some();
+            let host = self.addresses.first().filter(|_| is_sidecar);
+            loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
             return self.unread_server(&image, startup, loader).into_iter().collect();
         }
         startup.server_calls.iter().map(|call| self.server(&image, &startup, call, loader)).collect()
+    }
+
+    /// Notes what a command that runs after the start changes on the server.
+    pub(in crate::import) fn run_hook(&mut self, args: Vec<MappedText>, loader: &mut Loader<'_>) {
+        if !args.is_empty() {
+            let hook = Process { args, ..self.process(&ContainerImage::new(self)) };
+            self.unknowns.extend(shell::trace(hook, &|_| false, loader).remote_changes);
+        }
     }
 
     /// The state in which an init container or a `RUN` instruction exits.
@@ -108,6 +121,7 @@ impl Container {
         while let Some(parent) = pending.pop() {
             let trace = shell::trace(parent.process, &is_target, loader);
             startup.unfollowed.extend(trace.unfollowed);
+            startup.remote_changes.extend(trace.remote_changes);
             for mut call in trace.invocations {
                 call.is_last_command &= parent.is_last_command;
                 call.shell_parent = parent.shell_parent.or(call.shell_parent);
@@ -179,6 +193,11 @@ impl Container {
             runtime.unused_variables = unused_variables(&call.process.env);
             runtime.unused_config_files = self.unused_config_files(&server, loader);
             runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
+            if image.facts.is_some() && runtime.has_known_mounts() {
+                let unset = self.diagnose_unset_password(&call.process, &loader.sources);
+                runtime.has_unset_password = unset.is_some();
+                loader.diagnostics.extend(unset);
+            }
             let is_official = image.stock().is_some_and(|facts| facts.own_files.is_empty());
             if is_official && runtime.has_known_mounts() && self.starts_server_directly() {
                 runtime.missing_dirs = inspect::missing_dirs(&server, &call.process.files);
@@ -205,6 +224,7 @@ impl Container {
         if self.is_likely_client || self.own_args().next().is_some() && (is_client || !may_start_server) {
             return None;
         }
+        loader.diagnostics.extend(image.facts.and_then(|_| self.diagnose_program()));
         let is_sentinel =
             self.own_args().chain([&self.name, &self.image]).any(|text| text.contains("sentinel"));
         let mut server = ExistingServer::unread(&self.name, engine, is_sentinel, loader);

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Container, LookupError};
+use super::{Container, FileEntry, LookupError};
 use crate::diagnostic::{Diagnostic, Sources, Span, Spanned, builtin};
 use crate::import::server::{UnreadConfig, describe_file, server_binary};
 use crate::import::{ConfigKind, ExistingServer, FileKind, Loader};
@@ -19,6 +19,15 @@ impl Container {
             _ => false,
         };
         let (span, name) = (file.written.span(), describe_file(&file.written));
+        let is_config_volume =
+            self.runtime.mount_containing(&file.path).is_some_and(|mount| mount.storage == Storage::Config);
+        if is_config_volume
+            && self.files.lookup(&file.path).is_ok_and(|entry| matches!(entry.value, FileEntry::Directory))
+        {
+            let title = format!("`{}` gets nothing from {name}: it is a directory", self.name.as_str());
+            let help = "set `subPath` of the mount to the key that has the file";
+            return Some(Diagnostic::new(builtin::MISSING_CONFIG_FILE, span, title).help(help));
+        }
         let (problem, help) = if server_binary(&file.written).is_some() {
             (format!("it takes {name} as its configuration file"), "remove this argument")
         } else if is_missing && !file.path.starts_with("/dev") && !self.runtime.is_managed {

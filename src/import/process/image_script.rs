@@ -171,22 +171,31 @@ impl ScriptRun<'_, '_> {
         }
     }
 
-    /// `None` if a variable is empty.
+    /// `None` if a variable is empty. The image's own words are located at the user's value, where a finding can be fixed.
     fn expand(&mut self, template: &str) -> Option<Vec<MappedText>> {
         let mut words = Vec::new();
         for word in template.split(' ') {
             words.extend(if word == "$@" { self.args.clone() } else { vec![self.word(word)?] });
         }
-        Some(words)
+        let image = self.image.span;
+        let origin = words
+            .iter()
+            .map(MappedText::span)
+            .rfind(|span| *span != image && !template.contains("$@"))
+            .unwrap_or(image);
+        Some(
+            words
+                .into_iter()
+                .map(|word| if word.span() == image { word.located_at(origin) } else { word })
+                .collect(),
+        )
     }
 
-    /// The image's own words are located at the user's value, because that is where a finding can be fixed.
     fn expand_line(&mut self, template: &str) -> Option<MappedText> {
-        let (words, image) = (self.expand(template)?, self.image.span);
-        let origin = words.iter().map(MappedText::span).rfind(|span| *span != image).unwrap_or(image);
+        let words = self.expand(template)?;
         let mut line = MappedText::default();
         for (index, word) in words.iter().enumerate() {
-            line.push(&if word.span() == image { word.located_at(origin) } else { word.clone() });
+            line.push(word);
             line.push_str(if index + 1 == words.len() { "\n" } else { " " });
         }
         Some(line)

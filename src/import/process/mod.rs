@@ -1,7 +1,9 @@
 //! Follows a container or unit from its command, through entrypoints and shell scripts, to the servers that it starts.
 //! Nothing is executed: what cannot be worked out from the text becomes an [`Unknown`].
 
+mod client_changes;
 mod container;
+mod container_command;
 mod container_files;
 mod container_image;
 mod filesystem;
@@ -13,6 +15,7 @@ pub(super) mod shell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+pub(super) use client_changes::ClientChanges;
 pub(super) use container::{Container, ExecProbe};
 pub(super) use filesystem::{FileEntry, FileSystem, LookupError};
 

@@ -57,14 +57,25 @@ impl StackComparison {
 
     /// The files with the new versions in their image tags. Fails for a tag whose new form is not certain.
     pub(crate) fn retagged_files(&self) -> Result<BTreeMap<PathBuf, EditedFile>, String> {
+        if self.findings[1].diagnostics.has_errors() {
+            return Err("nothing was written: fix the errors first".to_owned());
+        }
         let (sources, mut images) = (&self.old.stack.sources, BTreeMap::new());
         for (old, new) in self.old.stack.servers.iter().zip(&self.new.stack.servers) {
             let Some(target) = new.release.filter(|_| old.release != new.release) else { continue };
             let tag = old.release.filter(|tag| tag.engine == target.engine);
-            let image = tag.and_then(|tag| retag(sources.slice(tag.span), target.value));
+            let is_shared = self
+                .new
+                .stack
+                .servers
+                .iter()
+                .filter_map(|server| server.release)
+                .any(|other| other.span == target.span && other.value != target.value);
+            let image =
+                tag.filter(|_| !is_shared).and_then(|tag| retag(sources.slice(tag.span), target.value));
             let manual = || {
                 format!(
-                    "{}: `--write` only edits plain image tags; change this by hand",
+                    "{}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand",
                     sources.locate(target.span)
                 )
             };
@@ -107,7 +118,16 @@ fn keep_new_and_unknown([old, new]: &mut [Compiled; 2]) {
     let keys = |checked: &Compiled| checked.diagnostics.iter().map(diagnostic_key).collect::<BTreeSet<_>>();
     let (old_keys, new_keys) = (keys(old), keys(new));
     let is_unknown = |diagnostic: &Diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED;
-    old.diagnostics.retain_mut(|found| is_unknown(found) && !new_keys.contains(&diagnostic_key(found)));
+    let reported: Vec<_> = new
+        .diagnostics
+        .iter()
+        .filter(|found| is_unknown(found))
+        .filter_map(|found| found.owner.clone())
+        .collect();
+    old.diagnostics.retain_mut(|found| {
+        let is_reported = found.owner.take().is_some_and(|owner| reported.contains(&owner));
+        is_unknown(found) && !is_reported && !new_keys.contains(&diagnostic_key(found))
+    });
     new.diagnostics.retain_mut(|found| {
         // Without an owner, reports list it under its file.
         found.owner = None;
@@ -150,8 +170,9 @@ impl UpgradeRequest<'_> {
             let known: Vec<&str> = names.iter().map(String::as_str).collect();
             return Err(format!("there is no server `{unknown}`, only {}", quoted_list(&known)));
         }
-        let is_selected =
-            |server: &ExistingServer| self.deployments.is_empty() || self.deployments.contains(&name(server));
+        let is_selected = |server: &ExistingServer| {
+            !server.is_fork() && (self.deployments.is_empty() || self.deployments.contains(&name(server)))
+        };
         let engine_of = |server: &ExistingServer| {
             stated_release(server, self.from)
                 .map(|release| release.engine)

@@ -91,6 +91,10 @@ fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Di
         LineError::UserSyntax(_) | LineError::InvalidAclRule(_) => builtin::INVALID_ACL,
         _ => builtin::INVALID_VALUE,
     };
+    if rule == builtin::UNKNOWN_DIRECTIVE && line.is_some_and(|line| line.name.value.contains(&b'=')) {
+        return Diagnostic::new(rule, span, "the server does not accept `=` between a name and its value")
+            .help("write them as two words");
+    }
     let (LineError::InvalidValue(reason), Some(line)) = (problem, line) else {
         return Diagnostic::new(rule, span, problem.to_string());
     };

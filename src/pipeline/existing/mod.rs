@@ -61,10 +61,12 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         all.password_spans.extend(&result.password_spans);
     }
     peers::check_together(stack, &checked, today, &mut all.diagnostics);
-    let missing_files = stack.diagnostics.iter().filter(|error| error.rule == builtin::MISSING_CONFIG_FILE);
-    let missing_files: Vec<_> = missing_files.filter_map(Diagnostic::span).collect();
+    let is_fatal =
+        |error: &&Diagnostic| [builtin::MISSING_CONFIG_FILE, builtin::INVALID_COMMAND].contains(&error.rule);
+    let missing_files: Vec<_> =
+        stack.diagnostics.iter().filter(is_fatal).filter_map(Diagnostic::span).collect();
     for (index, mut row) in rows(stack, &checked) {
-        // A file that is known to be missing has its own error.
+        // A file or program that is known to be missing has its own error.
         let mut unreported = row.clone();
         unreported.unknowns.retain(|unknown| !missing_files.contains(&unknown.span));
         all.diagnostics.extend(partial::diagnostic(&unreported).map(of_server(index)));

@@ -21,6 +21,7 @@ mod utilities;
 mod word;
 
 use self::state::Interpreter;
+pub(super) use self::state::add_unknowns;
 pub(crate) use self::text::join_words;
 pub(crate) use self::word::is_name_char;
 use super::Process;

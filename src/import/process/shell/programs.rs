@@ -226,12 +226,10 @@ impl Interpreter<'_, '_> {
         self.unknown_output(&args[0])
     }
 
-    /// Looks for commands that reconfigure a local server, in the arguments and the input of `redis-cli`.
+    /// Looks for commands that reconfigure a server, in the arguments and the input of `redis-cli`.
     fn note_remote_changes(&mut self, args: &[MappedText]) {
         let host = args.iter().skip_while(|arg| arg.as_str() != "-h").nth(1).and_then(MappedText::known);
-        if host.is_some_and(|host| !is_loopback(host) && host != self.value("HOSTNAME").as_str()) {
-            return;
-        }
+        let peer = host.filter(|host| !is_loopback(host) && *host != self.value("HOSTNAME").as_str());
         let input = self.stdin.clone().unwrap_or_default().text;
         if !self.spend_on_splitting(input.len()) {
             return;
@@ -253,7 +251,11 @@ impl Interpreter<'_, '_> {
             });
             let unknown =
                 |scope| Unknown::new(scope, self.span, "this command reconfigures the running server");
-            add_unknowns(&mut self.notes.remote_changes, scopes.into_iter().flatten().map(unknown));
+            let changes = scopes.into_iter().flatten().map(unknown);
+            match peer {
+                Some(_) => self.loader.client_changes.add(peer, changes),
+                None => add_unknowns(&mut self.notes.remote_changes, changes),
+            }
         }
     }
 

@@ -291,7 +291,10 @@ impl<'a, 'files> Interpreter<'a, 'files> {
 }
 
 /// Keeps one reason for each scope. A list that gets too long ends with the widest scope.
-pub(super) fn add_unknowns(list: &mut Vec<Unknown>, unknowns: impl IntoIterator<Item = Unknown>) {
+pub(in crate::import::process) fn add_unknowns(
+    list: &mut Vec<Unknown>,
+    unknowns: impl IntoIterator<Item = Unknown>,
+) {
     const MAX_UNKNOWNS: usize = 32;
     for mut unknown in unknowns {
         if list.len() >= MAX_UNKNOWNS {

@@ -81,6 +81,7 @@ impl<'p> Mounts<'p> {
                 is_read_only: spec.is_read_only,
                 is_single_file: spec.is_single_file(),
                 shared_with: None,
+                source: self.source_names(&spec.source),
                 span: spec.span,
             });
         }
@@ -124,6 +125,18 @@ impl<'p> Mounts<'p> {
         };
         let is_new = volume["external"].is_null() && volume["driver_opts"].is_null();
         is_new && Path::new(spec.target.as_str()).ends_with("data")
+    }
+
+    fn source_names(&self, source: &MountSource) -> Vec<MappedText> {
+        match source {
+            MountSource::Bind(path) => vec![path.clone()],
+            MountSource::Volume(key) => {
+                let volume = self.project.resource("volumes", key);
+                let name = volume["name"].text().unwrap_or(key);
+                std::iter::once(name).chain(volume["driver_opts"]["device"].text()).cloned().collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn storage(&self, source: &MountSource) -> Storage {

@@ -51,6 +51,11 @@ impl Service {
         set_limits(&self.definition, &mut container);
         network::configure(self, links, &mut container);
         mounts.add_to(&mut container, self, loader);
+        for hook in self.definition["post_start"].items() {
+            project.budget.spend(container.files.clone_size() + VALUE_OVERHEAD_BYTES, hook.span)?;
+            let args = arguments(&hook["command"], &mut container.unknowns);
+            container.run_hook(args.unwrap_or_default(), loader);
+        }
         Ok(container)
     }
 

@@ -94,13 +94,21 @@ fn service_port(port: &Yaml, service: &Resource, container: &Yaml) -> Option<Pub
     let spec = service.spec();
     let target = if port["targetPort"].is_null() { &port["port"] } else { &port["targetPort"] };
     let scope = service_scope(&spec["type"], &service.yaml["metadata"]["annotations"], spec);
-    Some(PublishedPort {
+    let entry = PublishedPort {
         target: container_port(target, container)?,
         published: number(&port[if scope == PortScope::AllInterfaces { "nodePort" } else { "port" }]),
         is_udp: port["protocol"].as_str() == Some("UDP"),
         scope,
         span: if scope == PortScope::Cluster { target.span } else { spec["type"].span },
-    })
+    };
+    let is_public =
+        |ip: &&Yaml| number::<std::net::Ipv4Addr>(ip).is_some_and(|ip| !ip.is_private() && !ip.is_loopback());
+    let external = spec["externalIPs"].items().iter().find(is_public).filter(|_| scope == PortScope::Cluster);
+    Some(external.map_or(entry, |ip| PublishedPort {
+        scope: PortScope::AllInterfaces,
+        span: ip.span,
+        ..entry
+    }))
 }
 
 pub(super) fn service_scope(service_type: &Yaml, annotations: &Yaml, spec: &Yaml) -> PortScope {

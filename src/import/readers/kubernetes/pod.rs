@@ -7,7 +7,7 @@ use super::volumes::Volumes;
 use super::{mark_placeholders, runtime};
 use crate::diagnostic::{MappedText, Spanned};
 use crate::import::format::mentions_server;
-use crate::import::process::{Container, Process, shell};
+use crate::import::process::Container;
 use crate::import::yaml::Yaml;
 use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
 use crate::model::runtime::Workload;
@@ -107,7 +107,9 @@ impl<'a> Pod<'a> {
             container.is_likely_client = is_likely_client(yaml, !servers.is_empty());
             container.addresses = self.addresses(&services);
             container.runtime.ports = self.published_ports(yaml, &services);
-            container.unknowns.extend(post_start_changes(yaml, &container, loader));
+            let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
+            container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);
+            container.runtime.secret_references = secret_references(yaml);
             servers
                 .extend(container.servers(loader).into_iter().take_while(|server| budget.add_server(server)));
         }
@@ -173,16 +175,10 @@ fn is_likely_client(container: &Yaml, follows_server: bool) -> bool {
     }
 }
 
-/// What a `postStart` hook changes on the running server.
-fn post_start_changes(yaml: &Yaml, container: &Container, loader: &mut Loader<'_>) -> Vec<Unknown> {
-    let command = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
-    if command.is_empty() {
-        return Vec::new();
-    }
-    let args = command.iter().filter_map(Yaml::text).cloned().collect();
-    let hook =
-        Process { args, env: container.env.clone(), files: container.files.clone(), ..Process::default() };
-    shell::trace(hook, &|_| false, loader).remote_changes
+fn secret_references(container: &Yaml) -> Vec<MappedText> {
+    let keys = container["env"].items().iter().map(|variable| &variable["valueFrom"]["secretKeyRef"]);
+    let references = keys.chain(container["envFrom"].items().iter().map(|source| &source["secretRef"]));
+    references.flat_map(|secret| [&secret["name"], &secret["key"]]).filter_map(Yaml::text).cloned().collect()
 }
 
 /// In bytes, with aliases expanded.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::manifests::Resource;
 use super::pod::Pod;
-use crate::diagnostic::Span;
+use crate::diagnostic::{MappedText, Span};
 use crate::import::Loader;
 use crate::import::process::{Container, FileEntry, FileSystem};
 use crate::import::yaml::Yaml;
@@ -24,14 +24,27 @@ struct Volume<'a> {
     /// Whether all pods of the workload get the same storage.
     is_shared: bool,
     sources: Vec<&'a Resource>,
+    /// The claim, path or Secret behind it.
+    backing: Option<&'a MappedText>,
 }
 
 impl<'a> Volumes<'a> {
     pub(super) fn new(pod: &'a Pod<'a>) -> Self {
         let declared = pod.spec["volumes"].items().iter();
-        let declared = declared.filter_map(|yaml| Some((yaml["name"].as_str()?, Volume::parse(yaml, pod))));
+        let declared = declared.filter_map(|yaml| {
+            let mut fields = yaml
+                .entries()
+                .iter()
+                .flat_map(|(_, source)| ["claimName", "path", "secretName"].map(|key| &source[key]));
+            let backing = fields.find_map(Yaml::text);
+            Some((yaml["name"].as_str()?, Volume { backing, ..Volume::parse(yaml, pod) }))
+        });
         let claimed = pod.workload.spec()["volumeClaimTemplates"].items().iter().filter_map(|claim| {
-            Some((claim["metadata"]["name"].as_str()?, Volume::empty(Storage::Persistent, claim.span)))
+            let name = claim["metadata"]["name"].text()?;
+            Some((
+                name.as_str(),
+                Volume { backing: Some(name), ..Volume::empty(Storage::Persistent, claim.span) },
+            ))
         });
         Volumes { pod, by_name: declared.chain(claimed).collect() }
     }
@@ -58,6 +71,13 @@ impl<'a> Volumes<'a> {
             container.runtime.mounts.push(Mount {
                 path,
                 storage: volume.storage,
+                source: volume
+                    .backing
+                    .into_iter()
+                    .flat_map(|name| [Some(name), mount["subPath"].text()])
+                    .flatten()
+                    .cloned()
+                    .collect(),
                 is_read_only: volume.is_read_only || mount["readOnly"].is_true(),
                 is_single_file,
                 shared_with: (volume.is_shared && has_replicas && mount["subPathExpr"].is_null())
@@ -115,6 +135,7 @@ impl<'a> Volume<'a> {
             is_read_only: storage == Storage::Config,
             is_shared: false,
             sources: Vec::new(),
+            backing: None,
         }
     }
 

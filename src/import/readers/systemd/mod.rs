@@ -48,6 +48,11 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         }
         process.files = shell::trace(process.clone(), &|_| false, loader).end.files;
     }
+    for command in unit.all("ExecStartPost").into_iter().take(MAX_LOOKUPS) {
+        prepare(&mut process, &command.value, path, loader);
+        let changes = shell::trace(process.clone(), &|_| false, loader).remote_changes;
+        process.unknowns.extend(changes);
+    }
     prepare(&mut process, &start.value, path, loader);
     let trace = shell::trace(process, &|program| server_binary(program).is_some(), loader);
     let mut servers = Vec::new();
