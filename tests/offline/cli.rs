@@ -664,6 +664,8 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     write("base.toml", base);
     write("prod/shop.toml", "format = 1\nname = \"shop\"\nextends = [\"../base.toml\"]\n");
     git(&["init", "--quiet"]);
+    write("prod/compose.yaml", "services: {r: {image: redis}}");
+    write("prod/compose.override.yaml", "services: {r: {command: --hz 20}}");
     git(&["add", "."]);
     git(&["commit", "--quiet", "-m", "first"]);
     let diff = |args: &[&str]| {
@@ -674,6 +676,7 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     };
     let same = (Some(0), "no server changes\n".to_owned());
     assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]), same);
+    assert_eq!(diff(&["HEAD:./compose.yaml", "compose.yaml"]), same);
     write("base.toml", &base.replace("hz = 20", "hz = 30"));
     for old in ["HEAD:prod/shop.toml", "HEAD:./shop.toml"] {
         let (code, text) = diff(&[old, "shop.toml"]);

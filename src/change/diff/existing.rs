@@ -18,6 +18,9 @@ use crate::servers::catalog::memcached::{option, option_by_short_flag};
 /// A spec has no setting for these, so they are compared as written.
 const STRUCTURAL_DIRECTIVES: [&str; 3] = ["rename-command", "sentinel rename-command", "replicaof"];
 
+/// A sentinel does not report these, so they are compared as written too.
+const SENTINEL_LISTENERS: [&str; 3] = ["port", "tls-port", "bind"];
+
 /// Existing servers with the spec that was imported from them.
 pub(crate) struct ImportedSide {
     pub stack: Stack,
@@ -71,11 +74,11 @@ fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &m
         _ => new.server.kind != ConfigKind::Acl,
     });
     let lost = old.side.lost_directives.union(&new.side.lost_directives).map(String::as_str);
-    for name in lost.chain(STRUCTURAL_DIRECTIVES).filter(|name| is_edited(name)) {
+    let listeners = SENTINEL_LISTENERS.into_iter().filter(|_| new.server.kind == ConfigKind::Sentinel);
+    for name in lost.chain(STRUCTURAL_DIRECTIVES).chain(listeners).filter(|name| is_edited(name)) {
         let subject = Subject::Setting(name.to_owned());
         changes.retain(|change| change.subject != subject);
-        let change =
-            Change::new(subject, ChangeClass::Changed, ComparedValue::Unknown, ComparedValue::Unknown);
+        let change = Change::new(subject, ChangeClass::Changed, new.written(name), old.written(name));
         changes.push(change.action(Action::Restart));
     }
     for change in &mut *changes {
@@ -194,6 +197,16 @@ impl ImportedServer<'_> {
             .into_iter()
             .flat_map(|span| self.sources().slice(span).split_whitespace().skip(skipped))
             .collect()
+    }
+
+    /// Only addresses are shown: any other line may have a password.
+    fn written(&self, name: &str) -> ComparedValue {
+        match self.words(name) {
+            _ if name != "replicaof" && !SENTINEL_LISTENERS.contains(&name) => ComparedValue::Unknown,
+            words if words.is_empty() => ComparedValue::Absent,
+            words if words.iter().any(|word| word.contains('@')) => ComparedValue::Unknown,
+            words => ComparedValue::Text(words.join(" ")),
+        }
     }
 
     fn is_flag(&self, name: &str) -> bool {

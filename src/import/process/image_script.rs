@@ -44,9 +44,13 @@ impl ScriptRun<'_, '_> {
     fn apply(&mut self, action: &ScriptAction) {
         match action {
             ScriptAction::Args(items) => {
-                let words: Vec<_> =
-                    items.split("; ").filter_map(|item| self.expand(item)).flatten().collect();
-                self.process.args.extend(words);
+                for item in items.split("; ") {
+                    let mut words = self.expand(item).unwrap_or_default();
+                    if item.starts_with('-') && words.len() == 2 {
+                        self.locate_at_value(&mut words);
+                    }
+                    self.process.args.extend(words);
+                }
             }
             ScriptAction::Flags(name) => {
                 let flags = self.variable(name).unwrap_or_default();
@@ -171,28 +175,27 @@ impl ScriptRun<'_, '_> {
         }
     }
 
-    /// `None` if a variable is empty. The image's own words are located at the user's value, where a finding can be fixed.
+    /// `None` if a variable is empty.
     fn expand(&mut self, template: &str) -> Option<Vec<MappedText>> {
         let mut words = Vec::new();
         for word in template.split(' ') {
             words.extend(if word == "$@" { self.args.clone() } else { vec![self.word(word)?] });
         }
+        Some(words)
+    }
+
+    /// Locates the image's own words at the user's value, because that is where a finding can be fixed.
+    fn locate_at_value(&self, words: &mut [MappedText]) {
         let image = self.image.span;
-        let origin = words
-            .iter()
-            .map(MappedText::span)
-            .rfind(|span| *span != image && !template.contains("$@"))
-            .unwrap_or(image);
-        Some(
-            words
-                .into_iter()
-                .map(|word| if word.span() == image { word.located_at(origin) } else { word })
-                .collect(),
-        )
+        let origin = words.iter().map(MappedText::span).rfind(|span| *span != image).unwrap_or(image);
+        for word in words.iter_mut().filter(|word| word.span() == image) {
+            *word = word.located_at(origin);
+        }
     }
 
     fn expand_line(&mut self, template: &str) -> Option<MappedText> {
-        let words = self.expand(template)?;
+        let mut words = self.expand(template)?;
+        self.locate_at_value(&mut words);
         let mut line = MappedText::default();
         for (index, word) in words.iter().enumerate() {
             line.push(word);
