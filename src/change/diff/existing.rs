@@ -18,9 +18,6 @@ use crate::servers::catalog::memcached::{option, option_by_short_flag};
 /// A spec has no setting for these, so they are compared as written.
 const STRUCTURAL_DIRECTIVES: [&str; 3] = ["rename-command", "sentinel rename-command", "replicaof"];
 
-/// A sentinel does not report these, so they are compared as written too.
-const SENTINEL_LISTENERS: [&str; 3] = ["port", "tls-port", "bind"];
-
 /// Existing servers with the spec that was imported from them.
 pub(crate) struct ImportedSide {
     pub stack: Stack,
@@ -74,8 +71,21 @@ fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &m
         _ => new.server.kind != ConfigKind::Acl,
     });
     let lost = old.side.lost_directives.union(&new.side.lost_directives).map(String::as_str);
-    let listeners = SENTINEL_LISTENERS.into_iter().filter(|_| new.server.kind == ConfigKind::Sentinel);
-    for name in lost.chain(STRUCTURAL_DIRECTIVES).chain(listeners).filter(|name| is_edited(name)) {
+    // The comparison of specs only sees a sentinel's general settings in its rendered file.
+    let sentinels = [old.server, new.server].into_iter().filter(|server| server.kind == ConfigKind::Sentinel);
+    let mut general: BTreeSet<String> = sentinels
+        .flat_map(ExistingServer::lines)
+        .map(|(_, line)| line.lowercase_name().to_string())
+        .collect();
+    for name in changes.iter().filter_map(|change| directive_name(&change.subject)) {
+        general.remove(&name);
+    }
+    general.remove("sentinel");
+    for name in lost
+        .chain(STRUCTURAL_DIRECTIVES)
+        .chain(general.iter().map(String::as_str))
+        .filter(|name| is_edited(name))
+    {
         let subject = Subject::Setting(name.to_owned());
         changes.retain(|change| change.subject != subject);
         let change = Change::new(subject, ChangeClass::Changed, new.written(name), old.written(name));
@@ -202,7 +212,7 @@ impl ImportedServer<'_> {
     /// Only addresses are shown: any other line may have a password.
     fn written(&self, name: &str) -> ComparedValue {
         match self.words(name) {
-            _ if name != "replicaof" && !SENTINEL_LISTENERS.contains(&name) => ComparedValue::Unknown,
+            _ if !["replicaof", "port", "tls-port", "bind"].contains(&name) => ComparedValue::Unknown,
             words if words.is_empty() => ComparedValue::Absent,
             words if words.iter().any(|word| word.contains('@')) => ComparedValue::Unknown,
             words => ComparedValue::Text(words.join(" ")),
