@@ -37,12 +37,11 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "COMMAND")]
     argv: Vec<String>,
 
-    /// The version of the servers whose configuration files are checked, such as 8.2 or valkey-9.0. Default: the newest
-    /// one that starts with the file
+    /// The version of the servers that have none in an image tag, such as 8.2 or valkey-9.0. Default: a current version
     #[arg(long = "version", value_name = "VERSION")]
     release: Option<Release>,
 
-    /// Apply all fixes that are certain, to the specs and the layers that they extend, and report what is left
+    /// Apply all fixes that are certain, and report what is left
     #[arg(long)]
     fix: bool,
 

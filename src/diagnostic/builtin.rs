@@ -48,6 +48,10 @@ declare_rule! {
     "invalid-field", group: Language, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
+    INVALID_LINT,
+    "invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec
+}
+declare_rule! {
     INVALID_TEMPLATE,
     "invalid-template", group: Templates, level: Error, enabled: Always, needs: Spec
 }

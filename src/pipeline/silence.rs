@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::Compiled;
-use crate::diagnostic::{Diagnostic, Owner, Rule, Sources, Span};
+use crate::diagnostic::{Diagnostic, Owner, Rule, Sources, Span, builtin, closest_match};
 
 /// How far above a line its comment may start. It bounds the time for each finding.
 const MAX_COMMENT_LINES: usize = 10;
+const MAX_UNKNOWN_RULES: usize = 20;
 
 /// Moves the matching findings to [`Compiled::silenced`].
 pub(super) fn silence(compiled: &mut Compiled, is_silenced: impl Fn(&Diagnostic, &Sources) -> bool) {
@@ -53,8 +54,33 @@ pub(super) fn has_ignore_comment(
     })
 }
 
+/// Reports the names in ignore comments that are not rules.
+pub(super) fn report_unknown_rules(compiled: &mut Compiled) {
+    let mut unknown = Vec::new();
+    for (id, source) in compiled.sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
+        if source.text.contains("cachewright:") {
+            let text = compiled.sources.mapped(Sources::span(id, 0..source.text.len()));
+            let names = text.lines().filter_map(ignored_rules).flatten();
+            let names = names.filter(|name| Rule::from_name(name).is_none());
+            unknown.extend(names.take(MAX_UNKNOWN_RULES).map(|name| text.slice_ref(name)));
+        }
+    }
+    for name in unknown {
+        let help = match closest_match(&name, Rule::offline().map(|rule| rule.name)) {
+            Some(similar) => format!("did you mean `{similar}`?"),
+            None => "`cachewright check --list-rules` lists the rules".to_owned(),
+        };
+        let title = format!("there is no rule `{}`", name.as_str());
+        compiled.diagnostics.push(Diagnostic::new(builtin::INVALID_LINT, name.span(), title).help(help));
+        // The code before the comment may have another program's password.
+        if !compiled.sources.line(name.span()).trim_start().starts_with('#') {
+            compiled.sources.secret_spans.push(compiled.sources.line_span(name.span()));
+        }
+    }
+}
+
 fn ignored_rules(line: &str) -> Option<impl Iterator<Item = &str>> {
     let (before, directive) = line.rsplit_once("cachewright:")?;
     let (names, _reason) = directive.trim_start().strip_prefix("ignore[")?.split_once(']')?;
-    before.trim_end().ends_with('#').then(|| names.split(',').map(str::trim))
+    before.trim_end().ends_with('#').then(|| names.split(',').map(str::trim).filter(|name| !name.is_empty()))
 }

@@ -5,7 +5,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, 
 use crate::model::Model;
 use crate::spec::{Lint, NameMap};
 
-rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
+rule!(crate::diagnostic::builtin::INVALID_LINT);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (owner, lints) in lint_tables(model) {

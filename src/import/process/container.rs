@@ -14,6 +14,9 @@ use crate::servers::catalog::image::{Product, is_tool_name};
 
 /// An image's scripts and the user's may call each other without end.
 const MAX_SCRIPT_CALLS: usize = 16;
+/// Parts of the commands that start services, whose own configuration we do not read.
+const SERVICE_MANAGERS: [&str; 7] =
+    ["supervisord", "s6-svscan", "runsvdir", "my_init", "/init", "service ", "systemd"];
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::import) struct Container {
@@ -23,6 +26,8 @@ pub(in crate::import) struct Container {
     pub image: MappedText,
     /// Whether a Dockerfile adds to `image`.
     pub is_built: bool,
+    /// The server whose package the Dockerfile installs.
+    pub installed_engine: Option<Engine>,
     /// Whether it looks like a sidecar or a web application, so that only a command can show it to be a server.
     pub is_likely_client: bool,
     /// `None` keeps the image's. Setting it also discards the image's command.
@@ -217,11 +222,17 @@ impl Container {
         let is_job =
             self.runtime.workload.is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
         let is_client = is_job || self.name.rsplit('/').next().is_some_and(is_tool_name);
-        let (engine, may_start_server) = match image.product? {
+        let runs_services = |unknown: &Unknown| {
+            SERVICE_MANAGERS.iter().any(|name| loader.sources.slice(unknown.span).contains(name))
+        };
+        let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
+        let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {
             Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
             Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
         };
-        if self.is_likely_client || self.own_args().next().is_some() && (is_client || !may_start_server) {
+        if self.is_likely_client && supervised.is_none()
+            || self.own_args().next().is_some() && (is_client || !may_start_server)
+        {
             return None;
         }
         loader.diagnostics.extend(image.facts.and_then(|_| self.diagnose_program()));

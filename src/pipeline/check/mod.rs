@@ -128,14 +128,17 @@ impl CheckRun {
         self.specs.specs.iter().zip(&self.specs.compiled).chain(others)
     }
 
-    /// Silences the allowed rules. A finding in a file that several stacks share is kept only in the first.
+    /// Validates ignore comments, and silences the allowed rules. A finding in a file that several stacks share is kept
+    /// only in the first.
     pub(crate) fn filter_findings(&mut self, options: &CheckOptions<'_>) {
         let is_allowed = |diagnostic: &Diagnostic| options.allowed_rules.contains(&diagnostic.rule);
         for spec in &mut self.specs.compiled {
+            silence::report_unknown_rules(spec);
             silence::silence(spec, |diagnostic, _| diagnostic.rule.is_lint() && is_allowed(diagnostic));
         }
         let (mut reported, mut silenced) = (BTreeSet::new(), BTreeSet::new());
         for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {
+            silence::report_unknown_rules(stack);
             silence::silence(stack, |diagnostic, _| is_allowed(diagnostic));
             for (diagnostics, seen) in
                 [(&mut stack.diagnostics, &mut reported), (&mut stack.silenced, &mut silenced)]

@@ -29,7 +29,7 @@ pub(super) fn is_candidate(path: &Path) -> bool {
     match extension(path) {
         "yaml" | "yml" | "toml" | "json" | "conf" | "acl" | "service" => true,
         "" | "cfg" | "cnf" | "config" | "sysconfig" if has_server_name(path) => true,
-        "sh" | "bash" => false,
+        "example" | "sample" | "dist" if file_name(path).contains("compose") => true,
         _ => {
             let name = file_name(path);
             name.contains("dockerfile")
@@ -57,8 +57,7 @@ pub(super) fn classify(path: &Path, text: &str) -> Option<FileClass> {
     }
     match extension(path) {
         "toml" | "json" if may_be_spec(path, text) => return Some(FileClass::Spec),
-        // Kubernetes objects in JSON are nearly always test data or API dumps. They are read if they are named.
-        "toml" | "json" => return None,
+        "toml" => return None,
         "conf" | "acl" if has_server_name(path) || code_lines(text).any(is_distinctive_line) => {}
         _ if mentions_server(text) || has_server_name(path) => {}
         "yaml" | "yml" => return classify_unrelated_yaml(path, text),

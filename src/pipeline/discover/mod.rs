@@ -17,7 +17,7 @@ use unread::UnreadReason;
 
 use super::fix::CanonicalReader;
 use crate::files::{ConfinedReader, Excludes, FileError};
-use crate::import::format::{code_lines, extension};
+use crate::import::format::{code_lines, extension, file_name};
 use crate::import::kind::has_server_name;
 use crate::import::{InputFormat, Stack, UnsupportedFormat, normalize};
 
@@ -93,9 +93,13 @@ impl Discovery {
         }
         if let Some(format) = UnsupportedFormat::detect(path, &text) {
             self.errors.push(format!("{}: cannot read {format}; {}", path.display(), format.help(path)));
+        } else if !has_spec_extension && !path.is_file() && code_lines(&text).next().is_none() {
+            self.errors.push(format!("{} is empty: did the command before it fail?", path.display()));
         } else if has_spec_extension || is_spec_without_extension(path, &text) {
             self.named_specs.push(path.to_owned());
-        } else if !path.is_file() {
+        } else if !path.is_file()
+            || matches!(extension(path), "conf" | "acl") && has_server_name(file_name(path).as_ref())
+        {
             self.errors.push(format!("cannot read {}: its format is not recognized", path.display()));
         } else {
             self.skipped.push(path.to_owned());
@@ -134,8 +138,6 @@ impl Discovery {
                     }
                 }
                 Ok(FileClass::Unsupported(format)) => unread(UnreadReason::Unsupported(format)),
-                // Containers leave data directories behind that only root can list.
-                Err(FileError::Io(_)) if entry != dir && entry.is_dir() && !has_server_name(&entry) => {}
                 Err(error) => unread(UnreadReason::Error(error)),
                 Ok(FileClass::RenderManifest) => {}
             }
@@ -156,17 +158,18 @@ impl Discovery {
         }
         self.stacks.sort_by(|a, b| a.0.name().cmp(b.0.name()));
         self.skipped.extend(inputs.into_iter().filter(|input| input.is_named).map(|input| input.path));
+        self.unread
+            .retain(|file| !self.stacks.iter().any(|(group, stack)| file.is_template_of(group, stack)));
         self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));
     }
 }
 
-/// Whether a pipe, or a file with an unusual name, starts like TOML or JSON. An empty pipe counts, because it must not
-/// pass: the command before it has probably failed.
+/// Whether a pipe, or a file with an unusual name, starts like TOML or JSON.
 fn is_spec_without_extension(path: &Path, text: &str) -> bool {
     let is_spec_key =
         |line: &str| line.split_once('=').is_some_and(|(key, _)| ["format", "extends"].contains(&key.trim()));
     code_lines(text).any(is_spec_key)
-        || !path.is_file() && code_lines(text).next().is_none_or(|line| line.contains(['=', '[', '{']))
+        || !path.is_file() && code_lines(text).next().is_some_and(|line| line.contains(['=', '[', '{']))
 }
 
 fn parent(path: &Path) -> &Path {

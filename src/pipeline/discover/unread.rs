@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use super::{Group, parent};
 use crate::diagnostic::{Diagnostic, Sources, Syntax, builtin};
 use crate::files::{ConfinedReader, FileError};
-use crate::import::{UnsupportedFormat, normalize};
+use crate::import::{Stack, UnsupportedFormat, normalize};
 
 /// A file in a directory that probably defines a server.
 pub(crate) struct UnreadFile {
@@ -34,6 +35,15 @@ impl UnreadFile {
     pub(crate) fn is_chart_of(&self, values_file: &Path) -> bool {
         matches!(self.reason, UnreadReason::Unsupported(UnsupportedFormat::Chart))
             && values_file.starts_with(normalize(self.unit()))
+    }
+
+    /// Whether it is mounted into a server that is already reported as partly checked.
+    pub(super) fn is_template_of(&self, group: &Group, stack: &Stack) -> bool {
+        let Ok(relative) = self.path.strip_prefix(parent(group.name())) else { return false };
+        let source = format!("./{}:", relative.display());
+        let servers = stack.servers.iter().filter(|server| !server.unknowns.is_empty());
+        let mut mounts = servers.flat_map(|server| &server.runtime).flat_map(|runtime| &runtime.mounts);
+        mounts.any(|mount| stack.sources.slice(mount.span).contains(&source))
     }
 
     pub(crate) fn diagnose(&self, reader: &ConfinedReader, sources: &mut Sources) -> Diagnostic {

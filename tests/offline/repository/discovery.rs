@@ -74,12 +74,54 @@ fn servers_that_cannot_be_read_are_reported_once_each() {
 }
 
 #[test]
+fn a_server_is_listed_however_it_is_declared() {
+    let pod = r#"{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
+        "spec": {"containers": [{"name": "a", "image": "redis:7.4"}]}}"#;
+    for (path, text, coverage) in [
+        ("pod.json", pod, Some("full")),
+        ("compose.yaml.example", COMPOSE, Some("full")),
+        ("a.sh", "sudo docker run -d --name a \\\n  -p 1:1 redis:7 --hz 5\n", Some("none")),
+        ("a.sh", "docker run --link redis app\ndocker run redis redis-cli\necho docker run redis\n", None),
+        ("compose.yaml", "services:\n  redis:\n    image: {{ a }}\n", Some("none")),
+        ("compose.yaml", "services:\n  a:\n    image: redis\n    command: --hz {{ a }}\n", Some("none")),
+        ("compose.yaml", "services:\n  a:\n    image: redis\n     {% if a %}\n    user: a\n", Some("none")),
+        ("templates/redis.yaml", "image: {{ .Values.image }}\n", Some("none")),
+        ("redis-crd.yaml", "a: {{ b }}\nimage:\n  type: string\n", None),
+        ("requirements.yaml", "dependencies:\n- name: redis\n", Some("none")),
+        ("helmfile.yaml", "releases:\n- chart: bitnami/redis\n", Some("none")),
+        ("a.nomad", "image = \"redis:7\"\n", Some("none")),
+        ("a.nomad", "image = \"redis-exporter\"\n", None),
+        ("a.container", "[Container]\nImage=valkey/valkey\n[Service]\n", Some("none")),
+        ("a.yaml", "Type: AWS::ElastiCache::CacheCluster\nEngine: redis\n", Some("none")),
+        ("Dockerfile", "FROM alpine\nRUN apk add redis\nCMD [\"supervisord\"]\n", Some("partial")),
+        ("Dockerfile", "FROM alpine\nRUN apk add redis\nCMD [\"app\"]\n", None),
+        ("Dockerfile", "FROM alpine\nRUN apk add a && pip install redis\nCMD supervisord\n", None),
+    ] {
+        let found = Repository::new(&[(path, text)]).column("", "servers", "coverage");
+        assert_eq!(found, coverage.as_slice(), "{text}");
+    }
+}
+
+#[test]
+fn a_mounted_template_is_not_another_server() {
+    let compose = format!("{COMPOSE}    command: /start.sh\n    volumes: ['./redis.conf.tmpl:/a']\n");
+    let repository = Repository::new(&[("compose.yaml", &compose), ("redis.conf.tmpl", "port $PORT\n")]);
+    assert_eq!(repository.column("", "servers", "name"), ["kv"]);
+}
+
+#[test]
 fn named_files_without_servers_are_skipped_or_refused() {
-    let repository =
-        Repository::new(&[("compose.yaml", COMPOSE), ("ci.yaml", "jobs: {}\n"), ("main.tf", "")]);
+    let repository = Repository::new(&[
+        ("compose.yaml", COMPOSE),
+        ("ci.yaml", "jobs: {}\n"),
+        ("main.tf", ""),
+        ("redis.conf", "lorem ipsum\n"),
+    ]);
     for (args, code, text) in [
         ("check compose.yaml ci.yaml", 0, "ci.yaml: skipped"),
         ("check compose.yaml main.tf", 2, "cannot read Terraform"),
+        ("check redis.conf", 2, "its format is not recognized"),
+        ("check -", 2, "is empty"),
         ("check missing.conf", 2, "cannot read missing.conf"),
         ("import ci.yaml", 2, "no Redis, Valkey or memcached server found in ci.yaml"),
     ] {

@@ -18,6 +18,7 @@ use crate::import::process::{Container, ExecProbe, FileEntry, shell};
 use crate::import::readers::variables::{Budget, LimitExceeded, Variables};
 use crate::import::{Loader, Unknown, UnknownScope};
 use crate::model::runtime::{Mount, ProbeKind, Storage};
+use crate::servers::catalog::Engine;
 
 /// What `RUN` and `COPY` take from the budget, since they follow scripts and list directories.
 const LAYER_COST_BYTES: usize = 16 << 10;
@@ -191,6 +192,8 @@ impl<'a> Builder<'a> {
         let span = self.text.slice(run.run.span.clone()).span();
         self.spend_layer(span)?;
         let args = self.arguments(&run.arguments);
+        let installed = &mut self.stage.container.installed_engine;
+        *installed = installed.or_else(|| installed_engine(args.last()?));
         let mut step = Container { entrypoint: Some(args), command: None, ..self.stage.container.clone() };
         for name in &self.stage.variables.expected {
             step.env.set(name, self.stage.variables.get(name, span), None);
@@ -297,6 +300,14 @@ impl<'a> Builder<'a> {
     fn word(&self, string: &UnescapedString<'_>) -> Result<MappedText, LimitExceeded> {
         Ok(shell::join_words(&self.words(string)?, " "))
     }
+}
+
+/// The server among the system packages that a script installs. `pip install redis` is only a client.
+fn installed_engine(script: &str) -> Option<Engine> {
+    let is_package_manager = |word: &&str| ["apt", "apt-get", "apk", "dnf", "microdnf", "yum"].contains(word);
+    let commands = script.split(['&', ';', '\n']).map(str::split_whitespace);
+    let mut arguments = commands.flat_map(|words| words.skip_while(|word| !is_package_manager(word)));
+    arguments.find_map(|word| word.split('=').next()?.trim_end_matches("-server").parse().ok())
 }
 
 /// Docker removes line continuations, and the comments between them, before a shell sees the command.

@@ -1,9 +1,11 @@
 //! Formats that can define a server, but that we cannot read. They are reported, never guessed at.
 
+mod evidence;
+
 use std::path::Path;
 
-use super::format::{code_lines, extension, file_name, first_word, indentation, mentions_server, yaml_key};
-use super::kind::{has_server_name, is_directive, is_distinctive_line};
+use super::format::{code_lines, extension, file_name, first_word, indentation, yaml_key};
+use super::kind::is_directive;
 use crate::servers::text::shell;
 use crate::spec::secrets::mentions_secret;
 
@@ -19,32 +21,28 @@ pub(crate) enum UnsupportedFormat {
     Template,
     #[strum(to_string = "shell scripts on their own")]
     Shell,
+    #[strum(to_string = "Helmfile releases")]
+    Helmfile,
+    #[strum(to_string = "Nomad jobs")]
+    Nomad,
+    #[strum(to_string = "Quadlet units")]
+    Quadlet,
+    #[strum(to_string = "CloudFormation templates and ECS tasks")]
+    Aws,
 }
 
-const TERRAFORM_RESOURCES: [&str; 10] = [
-    "aws_elasticache_cluster",
-    "aws_elasticache_replication_group",
-    "aws_elasticache_serverless_cache",
-    "aws_elasticache_parameter_group",
-    "aws_memorydb_cluster",
-    "azurerm_redis_cache",
-    "google_redis_instance",
-    "google_redis_cluster",
-    "google_memorystore_instance",
-    "google_memcache_instance",
-];
-
 const TEMPLATE_TAGS: [&str; 3] = ["{{", "{%", "<%"];
-
-/// Charts and images that have a server's name in theirs, but are tools for it.
-const TOOL_WORDS: [&str; 6] = ["exporter", "operator", "insight", "commander", "proxy", "-ui"];
 
 impl UnsupportedFormat {
     pub(crate) fn from_name(path: &Path) -> Option<Self> {
         Some(match extension(path) {
             "tf" | "tfvars" | "tofu" => Self::Terraform,
             "json" if file_name(path).ends_with(".tf.json") => Self::Terraform,
-            "yaml" if path.ends_with("Chart.yaml") => Self::Chart,
+            "yaml" if is_chart_metadata(path) => Self::Chart,
+            "yaml" | "yml" if file_name(path).starts_with("helmfile") => Self::Helmfile,
+            "nomad" => Self::Nomad,
+            "hcl" if file_name(path).ends_with(".nomad.hcl") => Self::Nomad,
+            "container" => Self::Quadlet,
             "j2" | "jinja" | "jinja2" => Self::Jinja,
             "erb" | "epp" | "tpl" | "tmpl" | "template" | "gotmpl" | "ctmpl" | "tftpl" => Self::Template,
             "sh" | "bash" => Self::Shell,
@@ -54,53 +52,21 @@ impl UnsupportedFormat {
 
     pub(crate) fn detect(path: &Path, text: &str) -> Option<Self> {
         Self::from_name(path).or_else(|| match extension(path) {
+            "json" | "yaml" | "yml" if is_aws_template(text) => Some(Self::Aws),
             "toml" | "json" => None,
             "yaml" | "yml" if is_chart_template(path, text) => Some(Self::Chart),
-            "yaml" | "yml" => is_yaml_template(text).then_some(Self::Template),
+            "yaml" | "yml" => (is_yaml_template(text) || is_compose_template(text)).then_some(Self::Template),
             _ if text.starts_with("#!") && text.lines().next()?.contains("sh") => Some(Self::Shell),
             _ => is_conf_template(text).then_some(Self::Template),
         })
     }
 
-    /// The line of a file in this format that shows that it defines a server.
-    pub(crate) fn server_line<'t>(self, path: &Path, text: &'t str) -> Option<&'t str> {
-        let mut lines = code_lines(text);
-        let is_server_at = |line: &str, key: &str| {
-            yaml_key(line) == Some(key)
-                && mentions_server(line)
-                && !TOOL_WORDS.iter().any(|word| line.to_ascii_lowercase().contains(word))
-        };
-        match self {
-            Self::Shell => None,
-            Self::Terraform => lines.find(|line| match first_word(line) {
-                "source" => line.contains("elasticache"),
-                "data" => false,
-                _ => line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)),
-            }),
-            Self::Chart if path.ends_with("Chart.yaml") => {
-                lines.find(|line| indentation(line) == 0 && is_server_at(line, "name")).or_else(|| {
-                    code_lines(text.split_once("\ndependencies:")?.1).find(|line| is_server_at(line, "name"))
-                })
-            }
-            Self::Chart => lines.find(|line| is_server_at(line, "image")),
-            Self::Jinja | Self::Template => {
-                let is_memcached = file_name(path).contains("memcached");
-                lines.find(|line| {
-                    is_server_at(line, "image")
-                        || is_distinctive_line(line)
-                        || has_server_name(path) && line.starts_with("port ") && !line.contains('=')
-                        || is_memcached && (line.starts_with("-m ") || line.starts_with("CACHESIZE="))
-                })
-            }
-        }
-    }
-
     /// What a file in this format is a part of: its chart, its Terraform module, or only itself.
     pub(crate) fn unit(self, path: &Path) -> &Path {
         let unit = match self {
-            Self::Chart if !path.ends_with("Chart.yaml") => templates_dir(path).unwrap_or(path).parent(),
+            Self::Chart if !is_chart_metadata(path) => templates_dir(path).unwrap_or(path).parent(),
             Self::Chart | Self::Terraform => path.parent(),
-            Self::Jinja | Self::Template | Self::Shell => Some(path),
+            _ => Some(path),
         };
         unit.filter(|unit| !unit.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
@@ -112,16 +78,34 @@ impl UnsupportedFormat {
                 // Without `./`, Helm could take the directory for an option or a remote chart.
                 let dir: std::path::PathBuf = Path::new(".").join(self.unit(path)).components().collect();
                 let dir = dir.to_string_lossy();
+                let dir = shell::quote(&dir).unwrap_or("DIR".into());
                 format!(
-                    "run `helm template {} | cachewright check -`",
-                    shell::quote(&dir).unwrap_or("DIR".into())
+                    "run `helm template {dir} | cachewright check -`, after `helm dependency build {dir}` if it has dependencies"
                 )
             }
-            Self::Terraform => "check the running server with `cachewright analyze --url URL`".to_owned(),
+            Self::Helmfile => "pipe the output of `helmfile template` to `cachewright check -`".to_owned(),
+            Self::Terraform | Self::Nomad | Self::Quadlet | Self::Aws => {
+                "check the running server with `cachewright analyze --url URL`".to_owned()
+            }
             Self::Jinja | Self::Template => "render the template, and check the result".to_owned(),
-            Self::Shell => "check the Compose file, manifest, Dockerfile or unit that runs it".to_owned(),
+            Self::Shell => {
+                "check the container or unit that runs it, or pass the server's command line with `--argv`"
+                    .to_owned()
+            }
         }
     }
+}
+
+/// Helm 2 lists dependencies in a file of their own.
+fn is_chart_metadata(path: &Path) -> bool {
+    path.ends_with("Chart.yaml") || path.ends_with("requirements.yaml")
+}
+
+fn is_aws_template(text: &str) -> bool {
+    ["AWS::ElastiCache::", "AWS::ECS::", "\"containerDefinitions\""]
+        .iter()
+        .any(|marker| text.contains(marker))
+        && !text.contains("apiVersion")
 }
 
 fn templates_dir(path: &Path) -> Option<&Path> {
@@ -145,10 +129,10 @@ fn is_yaml_template(text: &str) -> bool {
     if !TEMPLATE_TAGS.iter().any(|tag| text.contains(tag)) {
         return false;
     }
-    let mut scalar_margin = usize::MAX;
+    let (mut scalar_margin, mut is_block) = (usize::MAX, false);
     code_lines(text).any(|line| {
         if indentation(line) > scalar_margin {
-            return false;
+            return !is_block && line.trim_start().starts_with("{% if") && line.ends_with("%}");
         }
         let entry = line.trim_start_matches([' ', '-']);
         let (margin, value) = match yaml_key(line).and(entry.split_once(':')) {
@@ -156,8 +140,20 @@ fn is_yaml_template(text: &str) -> bool {
             None => (indentation(line), entry),
         };
         scalar_margin = if value.is_empty() || value.starts_with('#') { usize::MAX } else { margin };
+        is_block = value.contains(['|', '>']);
         starts_with_tag(value)
     })
+}
+
+/// Whether a Compose file is valid YAML, but has a tag as the value of a server's option.
+fn is_compose_template(text: &str) -> bool {
+    let words = code_lines(text)
+        .flat_map(|line| line.split([' ', '"', '\'', ',']))
+        .filter(|word| !matches!(*word, "" | "-"));
+    let is_option = |word: &str| word == "-m" || word.strip_prefix("--").is_some_and(is_directive);
+    TEMPLATE_TAGS.iter().any(|tag| text.contains(tag))
+        && text.lines().any(|line| line.starts_with("services:"))
+        && words.clone().zip(words.skip(1)).any(|(name, value)| starts_with_tag(value) && is_option(name))
 }
 
 fn is_conf_template(text: &str) -> bool {
