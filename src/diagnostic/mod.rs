@@ -9,6 +9,7 @@ mod owner;
 mod redact;
 mod rule;
 mod source;
+mod taint;
 mod wording;
 
 pub(crate) use fix::{Applicability, Edit, Fix};
@@ -21,6 +22,7 @@ pub(crate) use rule::declare_rule;
 pub use rule::{Enabled, Needs, Rule, RuleGroup};
 pub(crate) use source::Source;
 pub use source::{SourceId, Sources, Span, Spanned};
+pub(crate) use taint::TaintedWords;
 pub(crate) use wording::{closest_match, io_error_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use super::{MappedText, Provenance, Syntax};
+use super::{MappedText, Provenance, Syntax, TaintedWords};
 
 /// The index of a file in [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -150,6 +150,7 @@ pub struct Sources {
     pub(crate) secret_spans: Vec<Span>,
     /// The names of the variables that env files define.
     pub(crate) confidential_variables: BTreeSet<String>,
+    pub(crate) tainted_words: TaintedWords,
 }
 
 impl Sources {

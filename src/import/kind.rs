@@ -112,6 +112,13 @@ pub(crate) fn is_directive(name: &str) -> bool {
     name == "sentinel" || ENGINES.into_iter().any(|engine| catalog::directive(engine, name).is_some())
 }
 
+/// Whether any server, Sentinel or memcached has a setting of this name.
+pub(crate) fn is_setting_name(name: &str) -> bool {
+    is_directive(name)
+        || name.len() > 1 && catalog::memcached::option(name).is_some()
+        || ENGINES.into_iter().any(|engine| catalog::sentinel::directive(engine, name).is_some())
+}
+
 fn is_data_setting(line: &str) -> bool {
     ["replicaof", "slaveof", "appendonly", "maxmemory", "save"].contains(&first_word(line))
 }

@@ -133,7 +133,7 @@ impl<'a> Loader<'a> {
         if kind == FileKind::Confidential {
             let text = MappedText::new(self.files.read_as(&path, kind)?, reference, Provenance::Confidential);
             let names =
-                code_lines(&text).filter_map(|line| line.split_once('=')?.0.split_whitespace().last());
+                code_lines(&text).filter_map(|line| line.split_once(['=', ':'])?.0.split_whitespace().last());
             self.sources.confidential_variables.extend(names.map(str::to_owned));
             return Ok(InputFile { path, text });
         }

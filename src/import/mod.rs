@@ -13,7 +13,7 @@ mod readers;
 mod server;
 mod to_spec;
 mod unknown;
-mod unknown_values;
+pub(crate) mod unknown_values;
 mod unsupported;
 mod yaml;
 

@@ -1,7 +1,7 @@
 //! Finds the settings whose values are only known at run time.
 
 use super::{ConfigKind, ExistingServer, Unknown, UnknownScope};
-use crate::diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
+use crate::diagnostic::{MASK, MappedText, Provenance, SourceId, Sources, Span};
 use crate::servers::catalog::{memcached, secret_setting_names};
 use crate::servers::text::conf::{Arg, ConfDirective, ConfDoc};
 
@@ -55,10 +55,12 @@ impl ExistingServer {
             _ if name == "include" || name.contains("${") => None,
             _ => Some(name),
         };
-        let reason = format!(
-            "the value of `{}` is only known at run time",
+        let shown = if sources.tainted_words.appear_in(&variable) {
+            MASK
+        } else {
             variable.trim_matches(['$', '{', '}', '"'])
-        );
+        };
+        let reason = format!("the value of `{shown}` is only known at run time");
         Some(Unknown::new(
             setting.map_or(UnknownScope::AnySetting, UnknownScope::Setting),
             variable.span(),
@@ -82,7 +84,7 @@ fn placeholder(sources: &Sources, span: Span) -> Option<MappedText> {
     sources.mapped(span).parts().find(|part| part.has(Provenance::Unknown))
 }
 
-fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
+pub(crate) fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
     match setting {
         "user" => arg.value.starts_with(b">"),
         "sentinel auth-pass" => index == 2,

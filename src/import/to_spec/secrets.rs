@@ -79,7 +79,9 @@ impl ImportedSecrets {
             .names_with_value(password)
             .filter(|name| may_hold_secret(name))
             .min_by_key(|name| (!name.contains("PASS"), name.len()));
-        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name);
+        let is_tainted =
+            |name: &str| self.sources.iter().any(|sources| sources.tainted_words.appear_in(name));
+        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name) && !is_tainted(name);
         let base = own_name.into_iter().chain(in_env).chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
         let taken = self.names();
         let numbered = (2..usize::MAX).map(|number| format!("{base}_{number}"));

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::CheckRun;
 use crate::diagnostic::{Diagnostic, Sources, Span, Spanned};
 use crate::import::UnknownScope;
+use crate::import::kind::is_setting_name;
 use crate::model::Model;
 use crate::pipeline::Compiled;
 use crate::pipeline::existing::CheckedServer;
@@ -87,8 +88,9 @@ impl ServerRow {
             };
         }
         let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
-            UnknownScope::AnySetting | UnknownScope::AnyLine => "settings",
-            UnknownScope::Setting(name) => name,
+            // Any other name may be a secret.
+            UnknownScope::Setting(name) if name.split(' ').all(is_setting_name) => name.as_str(),
+            UnknownScope::AnySetting | UnknownScope::AnyLine | UnknownScope::Setting(_) => "settings",
             UnknownScope::Version => "version",
             UnknownScope::Runtime => "runtime",
         });

@@ -26,7 +26,7 @@ pub(super) struct Original<'s> {
     pub(super) withheld: BTreeMap<Key, LineOutcome>,
     /// The lines that set nothing. One that cannot be parsed has no key.
     pub(super) skipped: Vec<(Span, Option<Key>, LineOutcome)>,
-    sources: &'s Sources,
+    pub(super) sources: &'s Sources,
 }
 
 /// The span of a line, and the arguments after its key.

@@ -226,6 +226,19 @@ fn a_secret_cannot_pose_as_a_script_or_a_manifest() {
 }
 
 #[test]
+fn the_files_of_one_input_are_limited_in_total() {
+    let checkout = Checkout::new();
+    checkout.write("app/large.env", &"#".repeat(3 << 20));
+    checkout.write("app/redis.conf", "hz 10\n");
+    for (copies, exit_code, expected) in [(5, 0, "fully"), (6, 3, "larger than 16 MiB in total")] {
+        let env_files = vec!["large.env"; copies].join(", ");
+        let keys = format!("env_file: [{env_files}], volumes: ['./redis.conf:/a.conf'], command: /a.conf");
+        checkout.write("app/compose.yml", &format!("services:\n  kv: {{image: 'redis:7.4', {keys}}}\n"));
+        checkout.assert_prints("check app/compose.yml", exit_code, expected);
+    }
+}
+
+#[test]
 fn a_walk_stays_in_the_checkout_and_ends() {
     let checkout = Checkout::new();
     checkout.write("../other/redis.conf", &format!("hz {SECRET}\n"));

@@ -71,6 +71,46 @@ fn values_from_env_files_are_not_printed_in_any_form() {
 }
 
 #[test]
+fn a_value_stays_hidden_as_part_of_a_path_or_a_name() {
+    for keys in [
+        "working_dir: /$A\n    read_only: true",
+        "working_dir: /a b$A\n    read_only: true",
+        "working_dir: /$A\n    command: sh -c 'redis-server --hz $$PWD'",
+        "command: --dir /pass/$A --appendonly yes",
+        "command: --maxmemory '`Redis x$A pass'",
+        "command: --$A $UNSET",
+        "command: sh -c 'mkdir /$A; cd /$A; redis-server --appendonly yes'",
+        "command: sh -c 'mkdir /x; touch /x/$A; redis-server --hz /x/*'",
+        "command: sh -c 'read $A; redis-server --hz $$(printenv $A) --requirepass $$(printenv $A)'",
+        "command: sh -c 'echo sentinel monitor $A 10.0.0.1 6379 2 >/s; redis-sentinel /s --sentinel down-after-milliseconds $A 1'",
+        "command: sh -c 'for c in z q 7 x; do case $A in $$o$$c*) o=$$o$$c; esac; done; redis-server --hz $$o'",
+    ] {
+        let (compose, env) = (format!("{COMPOSE}    {keys}\n"), format!("A={CANARY}\n"));
+        let repository = Repository::new(&[("compose.yaml", &compose), (".env", &env)]);
+        for args in ["check", "check --format json", "import compose.yaml --report"] {
+            let output = repository.run(args).combined_output();
+            assert!(output.contains("compose.yaml") && !output.contains(CANARY), "{keys}\n{output}");
+        }
+    }
+}
+
+#[test]
+fn a_finding_about_a_hidden_value_keeps_its_advice() {
+    for (command, value, expected) in [
+        ("--maxmemory $A\n    mem_limit: 1g", "2gb", "killed at 1gb"),
+        ("--maxmemory-policy $A", "allkeys-lur", "correct its spelling"),
+        ("--dir $A --appendonly yes", "/srv", "then mount that at •••"),
+        ("--user $A on nopass +@all ~*", "app", "help: remove `nopass` and add `>PASSWORD`"),
+        ("--save $A", "often", "seconds (1 or more)"),
+        ("--dbfilename $A --nonsense 1", "redis", "Redis has no directive `nonsense`"),
+    ] {
+        let (compose, env) = (format!("{COMPOSE}    command: {command}\n"), format!("A={value}\n"));
+        let output = Repository::new(&[("compose.yaml", &compose), (".env", &env)]).run("check").out;
+        assert!(output.contains(expected), "{output}");
+    }
+}
+
+#[test]
 fn configuration_in_a_secret_is_checked_but_not_printed() {
     let manifest = "\
 apiVersion: v1

@@ -180,7 +180,11 @@ impl Interpreter<'_, '_> {
                 .extend(rest.iter().map(|name| (name.as_str().into(), Binding::default()))),
             ["cd" | "pushd" | "popd", ..] => {
                 match operands(rest).first().and_then(|dir| Some((dir, self.resolve(dir)?))) {
-                    Some((dir, path)) => self.set("PWD", vec![dir.with_text(path.to_string_lossy())]),
+                    Some((dir, path)) => {
+                        let path =
+                            self.loader.sources.tainted_words.restore(dir.with_text(path.to_string_lossy()));
+                        self.set("PWD", vec![path]);
+                    }
                     None => self.forget("PWD"),
                 }
             }

@@ -30,6 +30,8 @@ impl Interpreter<'_, '_> {
         match pattern.as_str() {
             "*" => Some(true),
             "" => not(self.is_nonempty(subject)),
+            // A loop could guess a secret character by character.
+            text if text.contains(['*', '?']) && subject.has(Provenance::Confidential) => None,
             text => subject
                 .known()
                 .filter(|subject| self.spend(subject.len() * text.len()))

@@ -29,6 +29,7 @@ impl Interpreter<'_, '_> {
                 Piece::Break => string.push_str(" "),
             }
         }
+        self.loader.sources.tainted_words.record(&string);
         string
     }
 
@@ -68,6 +69,9 @@ impl Interpreter<'_, '_> {
             }
         }
         fields.extend(field);
+        for field in &fields {
+            self.loader.sources.tainted_words.record(field);
+        }
         if has_wildcard { fields.into_iter().flat_map(|field| self.glob(field)).collect() } else { fields }
     }
 
@@ -213,6 +217,8 @@ impl Interpreter<'_, '_> {
         match operator {
             "^^" => Some(value.with_text(text.to_ascii_uppercase())),
             ",," => Some(value.with_text(text.to_ascii_lowercase())),
+            // A loop could take a secret apart, and compare each character.
+            _ if value.has(Provenance::Confidential) => None,
             "#" | "##" | "%" | "%%" => {
                 let pattern = self.expand_pattern(&parameter.operand)?;
                 self.spend(text.len().saturating_pow(2).saturating_mul(pattern.as_str().len()))

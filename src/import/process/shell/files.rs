@@ -334,6 +334,7 @@ impl Interpreter<'_, '_> {
             Ok(paths) if !paths.is_empty() && self.spend_on_splitting(paths.len()) => paths
                 .iter()
                 .filter_map(|path| Some(pattern.with_text(format!("{dir}{}", path.file_name()?.display()))))
+                .map(|path| self.loader.sources.tainted_words.restore(path))
                 .collect(),
             Err(_) if pattern.starts_with('/') => {
                 vec![[pattern.slice_ref(dir), self.any_value("file")].into_iter().collect()]

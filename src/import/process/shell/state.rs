@@ -119,7 +119,9 @@ impl<'a, 'files> Interpreter<'a, 'files> {
         let Process { args, env, files, working_dir, unknowns } = process;
         let span = args.first().map(MappedText::span).unwrap_or_default();
         let mut scope = Scope { unread_source: env.unread_source, ..Scope::default() };
-        let values = [MappedText::derived(working_dir.to_string_lossy(), span)].into();
+        let values =
+            [loader.sources.tainted_words.restore(MappedText::derived(working_dir.to_string_lossy(), span))]
+                .into();
         scope.variables.insert("PWD".into(), Binding { values, is_exported: true });
         Interpreter {
             work_limit: MAX_WORK_PER_STACK.min(loader.script_work.saturating_add(MAX_WORK_PER_TRACE)),
