@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::server::ServerCheck;
 use crate::check::conf::{LineError, ServerMode, validate_conf};
-use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin, closest_match};
 use crate::import::ConfigKind;
-use crate::servers::catalog::{Target, Version};
+use crate::servers::catalog::{Target, Version, secret_setting_names};
 use crate::servers::text::conf::{Arg, ConfDirective};
 use crate::servers::value::ValueError;
 
@@ -94,6 +94,11 @@ fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Di
     if rule == builtin::UNKNOWN_DIRECTIVE && line.is_some_and(|line| line.name.value.contains(&b'=')) {
         return Diagnostic::new(rule, span, "the server does not accept `=` between a name and its value")
             .help("write them as two words");
+    }
+    if let (LineError::UnknownDirective(_), Some(line)) = (problem, line)
+        && let Some(name) = closest_match(&line.lowercase_name(), secret_setting_names())
+    {
+        return Diagnostic::new(rule, span, problem.to_string()).help(format!("did you mean `{name}`?"));
     }
     let (LineError::InvalidValue(reason), Some(line)) = (problem, line) else {
         return Diagnostic::new(rule, span, problem.to_string());

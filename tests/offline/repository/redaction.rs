@@ -101,6 +101,7 @@ fn a_finding_about_a_hidden_value_keeps_its_advice() {
         ("--maxmemory-policy $A", "allkeys-lur", "correct its spelling"),
         ("--dir $A --appendonly yes", "/srv", "then mount that at •••"),
         ("--user $A on nopass +@all ~*", "app", "help: remove `nopass` and add `>PASSWORD`"),
+        ("--requirepas $A", "hunter2", "did you mean `requirepass`?"),
         ("--save $A", "often", "seconds (1 or more)"),
         ("--dbfilename $A --nonsense 1", "redis", "Redis has no directive `nonsense`"),
     ] {
