@@ -62,20 +62,20 @@ impl CommandLine {
             }
             _ => {}
         }
-        let allows_dashes_in_value = release.is_none_or(|release| release.versions.first.major >= 7);
+        let is_7_or_later = release.is_none_or(|release| release.versions.first.major >= 7);
         while let [option, rest @ ..] = args {
             let needs_value = option.starts_with("--")
                 && option.known().is_some_and(|option| option.split_whitespace().count() == 1)
                 && !["--save", "--sentinel"].iter().any(|name| option.eq_ignore_ascii_case(name));
-            let forced = usize::from(allows_dashes_in_value && needs_value).min(rest.len());
+            let forced = usize::from(is_7_or_later && needs_value).min(rest.len());
             let count = forced + rest[forced..].iter().take_while(|arg| !arg.starts_with("--")).count();
-            parsed.push_directive(option, &rest[..count]);
+            parsed.push_directive(option, &rest[..count], is_7_or_later);
             args = &rest[count..];
         }
         parsed
     }
 
-    fn push_directive(&mut self, option: &MappedText, mut values: &[MappedText]) {
+    fn push_directive(&mut self, option: &MappedText, mut values: &[MappedText], is_7_or_later: bool) {
         // The server does not quote this argument, so it may include values.
         let mut line =
             option.strip_prefix("--").map_or_else(|| quote_value(option), |rest| option.slice_ref(rest));
@@ -91,7 +91,7 @@ impl CommandLine {
         }
         match (name.as_str(), inline_values + values.len()) {
             ("sentinel", 0) => return,
-            ("save", 0) => line.push_str(" \"\""),
+            ("save", 0) if is_7_or_later => line.push_str(" \"\""),
             _ => {}
         }
         for value in values {
