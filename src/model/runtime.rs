@@ -28,6 +28,10 @@ pub struct Runtime {
     pub flags_variable: Option<&'static str>,
     /// The field of an operator's resource that holds settings, or refers to them.
     pub settings_field: Option<&'static str>,
+    /// The variable for its primary's password, if a variable of the image names that primary.
+    pub primary_password_variable: Option<&'static str>,
+    /// What an imported spec does with the users that an operator creates for itself.
+    pub operator_users_note: Option<&'static str>,
     /// Whether an operator or chart creates the pod. Its mounts, ports and probes are then unknown.
     pub is_managed: bool,
     pub workload: Option<Spanned<Workload>>,

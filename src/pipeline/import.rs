@@ -58,7 +58,7 @@ impl ImportedSpec {
 /// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`].
 ///
 /// # Errors
-/// A version that is not supported.
+/// A version that is not supported, or only servers of other engines.
 pub fn import(
     name: &str,
     stack: &Stack,
@@ -78,6 +78,17 @@ pub(super) fn import_with_secrets(
 ) -> Result<ImportedSpec, String> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
     let (servers, stack_indexes) = scale::expand(stack, &mut notes);
+    let (forks, supported): (Vec<_>, Vec<_>) =
+        servers.into_iter().zip(stack_indexes).partition(|(server, _)| server.is_fork());
+    for (fork, _) in forks {
+        let message =
+            format!("cannot import {}: it is not Redis, Valkey or memcached", fork.path().display());
+        if supported.is_empty() {
+            return Err(message);
+        }
+        notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &message));
+    }
+    let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
     let mut secrets = secrets.for_sources(sources);
     let (mut instances, mut originals) = (Vec::new(), Vec::new());
     for server in &servers {
@@ -96,7 +107,7 @@ pub(super) fn import_with_secrets(
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
     for index in assume_primary_addresses(&mut instances) {
-        let message = "the spec assumes that this is the primary that the other files refer to";
+        let message = "the spec assumes that this is the primary that the others refer to";
         notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, message));
     }
 
@@ -117,9 +128,9 @@ pub(super) fn import_with_secrets(
         compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
     let lines = verify::compare(&instances, originals, &nodes, sources);
     for (index, instance) in instances.iter().enumerate() {
-        notes.extend(notes::about_server(instance, nodes.get(&index), sources));
+        notes.extend(notes::about_server(instance, &instances, nodes.get(&index), sources));
     }
-    notes.extend(notes::shared_variables(&nodes, &secrets));
+    notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
     let mut seen = BTreeSet::new();

@@ -113,6 +113,7 @@ fn a_login_that_cannot_be_imported_is_reported() {
     for (launch, code, note) in [
         (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "`ACL LIST`"),
         (server.launch().line("user default on nopass ~* &* +@all -config"), 3, "`CONFIG GET`"),
+        (server.launch_sentinel().line("sentinel monitor m 127.0.0.1 1 1"), 3, "`auth-pass`"),
         (server.launch_sentinel().line("user ops on >word +@all"), 1, "a login is lost: `user ops`"),
     ] {
         let running = launch.start();

@@ -15,7 +15,15 @@ use crate::spec::Survives;
 rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+    // Among files, only the sentinels have to be complete.
+    let is_placed = |Deployment { nodes, all_nodes_resolved, .. }: &&Deployment| {
+        if model.has_spec {
+            *all_nodes_resolved
+        } else {
+            nodes.len() > 1 && nodes.iter().all(|node| model.is_host_known(node))
+        }
+    };
+    for deployment in model.deployments.iter().filter(is_placed) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -45,7 +53,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         })
     };
     let zones = (tolerance == FaultTolerance::Undeclared).then_some(Survives::Zone);
-    [Some(Survives::Host), zones].into_iter().flatten().find_map(check_domains)
+    [Some(Survives::Host), zones].into_iter().flatten().find_map(|kind| {
+        let diagnostic = check_domains(kind)?;
+        Some(if model.has_spec { suggest_lower_survives(diagnostic, kind) } else { diagnostic })
+    })
 }
 
 fn check_sentinels(
@@ -85,7 +96,7 @@ fn check_sentinels(
     let diagnostic = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
         .note(format!("a failover needs {} of {total} votes; {note}", majority(total)));
-    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
+    Some(diagnostic.owned_by(name))
 }
 
 /// Reports a cluster on a single machine, unless its loopback address marks it as a development or test setup.
@@ -105,7 +116,7 @@ fn check_single_machine(
     let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
     let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help("list three or more hosts, so that no failure takes down half of the primaries");
-    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
+    Some(diagnostic.owned_by(name))
 }
 
 fn hosts_span(deployment: &Deployment) -> Span {
@@ -141,7 +152,7 @@ fn check_primaries(
             kind.name()
         ))
         .note(format!("a replica needs the votes of {} of {total} primaries", majority(total)));
-    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
+    Some(diagnostic.owned_by(name))
 }
 
 fn suggest_lower_survives(diagnostic: Diagnostic, kind: Survives) -> Diagnostic {

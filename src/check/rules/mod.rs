@@ -124,7 +124,7 @@ mod swallowed_sigterm;
 mod tiny_slab_chunks;
 mod too_few_clients;
 mod too_few_files;
-mod too_few_masters;
+pub(crate) mod too_few_masters;
 mod too_many_io_threads;
 mod too_many_workers;
 mod unannounced_hostname;

@@ -3,14 +3,38 @@
 use crate::check::access::{Reachability, address_reachability};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::model::peers::{Link, LinkKind, Network};
 use crate::model::{Deployment, Model, Topology};
 
 rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if !model.has_spec {
+        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+    }
     for deployment in &model.deployments {
         diagnostics.append(check_deployment(model, deployment));
     }
+}
+
+fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+    let server = link.server.config();
+    let tls_port = server.number("tls-port").filter(|port| *port != 0)?;
+    let is_plain = server.number("port")? == i128::from(link.address.as_ref()?.port)
+        && link.client.config().bool_equals("tls-replication", false);
+    // The private network of a Compose project does not leave its machine.
+    let leaves_machine = link.is_remote() && !matches!(link.client.network(), Network::Container(_));
+    (matches!(link.kind, LinkKind::Replication) && is_plain && leaves_machine).then(|| {
+        let title = format!(
+            "`{}` has TLS, but `{}` replicates from it in plain text",
+            link.server.name.value, link.client.name.value
+        );
+        Diagnostic::new(RULE, link.span, title)
+            .related(server.setting_or_node_span("tls-port"), "the TLS port")
+            .help(format!(
+                "give the replica a certificate, turn on `tls-replication`, and use port {tls_port}"
+            ))
+    })
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {

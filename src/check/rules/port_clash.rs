@@ -80,7 +80,7 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
         port,
         span: servers.config_for(node).setting_or_node_span(name),
         node_span: node.span,
-        owner: &servers.name.value,
+        owner: if model.has_spec { &servers.name.value } else { &node.id.0 },
         host: node.host,
         purpose,
     };
@@ -148,10 +148,11 @@ fn diagnostic(
     let (span, related) =
         if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
     let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
-    // Compose profiles or Swarm constraints may keep two services apart.
-    let on_docker_host =
-        |peer: &Peer| peer.name.span == other.node_span && peer.network() == Network::DockerHost;
-    if !is_one_server && model.peers.iter().any(on_docker_host) {
+    // Compose profiles or Swarm constraints may keep two services apart, and flags may override a file.
+    let is_uncertain = |peer: &Peer| {
+        peer.name.span == other.node_span && matches!(peer.network(), Network::DockerHost | Network::Unknown)
+    };
+    if !is_one_server && model.peers.iter().any(is_uncertain) {
         diagnostic.level = Level::Warning;
     }
     if span != related {

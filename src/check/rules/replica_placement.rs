@@ -2,7 +2,7 @@
 
 use crate::check::failover::replication_groups;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, builtin, quoted_list};
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, builtin, quoted_list};
 use crate::model::{Deployment, Model, Node, Topology};
 use crate::spec::Survives;
 
@@ -14,10 +14,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid_settings.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-        if !intended && !is_cluster {
+        if !intended && !is_cluster && (model.has_spec || spans_known_machines(model, deployment)) {
             diagnostics.append(check_deployment(model, deployment).into_iter().collect());
         }
     }
+}
+
+/// Files cannot declare `survives`, so a set that is all on one machine counts as intended.
+fn spans_known_machines(model: &Model, Deployment { nodes, .. }: &Deployment) -> bool {
+    nodes.iter().all(|node| model.is_host_known(node))
+        && nodes.iter().any(|node| model.machine_address(node.host) != model.machine_address(nodes[0].host))
 }
 
 /// One finding for all replicas of a deployment that are on the machine of their primary.
@@ -49,12 +55,12 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         let others: Vec<&str> = others.iter().map(|(_, replica)| replica.id.0.as_str()).collect();
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
     }
-    Some(
-        diagnostic
-            .help("put it on another host, or write `survives = \"nothing\"` if this is intended")
-            .note("if the machine fails, both fail")
-            .owned_by(&deployment.name),
-    )
+    diagnostic = diagnostic.note("if the machine fails, both fail").owned_by(&deployment.name);
+    Some(if model.has_spec {
+        diagnostic.help("put it on another host, or write `survives = \"nothing\"` if this is intended")
+    } else {
+        Diagnostic { level: Level::Warning, ..diagnostic.help("put it on another host") }
+    })
 }
 
 #[cfg(test)]

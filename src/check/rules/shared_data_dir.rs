@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::check::nodes::filesystem_id;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Span, quoted_list};
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, Owner, Span, quoted_list};
 use crate::model::{Model, Node, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
@@ -60,7 +60,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for pairs in shared.values() {
         if let Some(((first, other), further_clashes)) = pairs.split_first() {
-            diagnostics.push(diagnostic(model, first, other, further_clashes));
+            diagnostics.push(if model.has_spec {
+                diagnostic(model, first, other, further_clashes)
+            } else {
+                diagnostic_for_files(first, other)
+            });
         }
     }
 }
@@ -68,7 +72,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn data_dir_claim<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirClaim<'m>> {
     let dir = normalize_path(text(&servers, node, "dir")?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
-    Some(DataDirClaim { machine, address, dir, servers, node })
+    // A relative path depends on where the server starts, and `/data` is each container's own volume.
+    let is_certain = model.has_spec
+        || (model.is_host_known(node)
+            && servers.deployment.is_some()
+            && dir.starts_with('/')
+            && dir != "/data");
+    is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
 }
 
 /// The files that a server writes, as paths relative to its directory.
@@ -145,6 +155,16 @@ fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
 
 fn dir_span(server: &DataDirClaim<'_>) -> Span {
     server.servers.config_for(server.node).setting_or_node_span("dir")
+}
+
+/// A warning, because a flag may override `dir`.
+fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
+    let title = format!("`{}` and `{}` share a directory on one machine", first.node.id, other.node.id);
+    let diagnostic = Diagnostic::new(RULE, dir_span(other), title)
+        .related(dir_span(first), "the same directory")
+        .help("give each its own `dir`, and copy its data there")
+        .note(format!("they overwrite each other's `{}`", common_files(first, other).join("`, `")));
+    Diagnostic { level: Level::Warning, ..diagnostic }
 }
 
 fn diagnostic(

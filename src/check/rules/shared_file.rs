@@ -44,7 +44,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for file in FILES {
         let mut first_users: BTreeMap<(&str, String), EffectiveConfig<'_>> = BTreeMap::new();
         let mut reported = BTreeSet::new();
-        let uses = |server: &EffectiveConfig<'_>| path(server, file).is_some();
+        let uses =
+            |server: &EffectiveConfig<'_>| model.is_host_known(server.node) && path(server, file).is_some();
         for server in NodeGroup::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
             let Some(path) = path(&server, file) else { continue };
             match first_users.entry((filesystem_id(model, server.node.host), path)) {
@@ -76,9 +77,12 @@ fn diagnostic(
     path: &str,
 ) -> Diagnostic {
     let ExclusiveFile { directive, noun, effect } = file;
-    let (first_group, other_group) = (first.group, other.group);
+    let label = |server: &EffectiveConfig<'_>| {
+        if model.has_spec { server.group.to_string() } else { format!("`{}`", server.node.id) }
+    };
+    let (first_group, other_group) = (label(first), label(other));
     let host = &model.host(other.node.host).name.value;
-    let same_group = first_group.owner() == other_group.owner();
+    let same_group = model.has_spec && first.group.owner() == other.group.owner();
     let subject = if same_group {
         format!("several nodes of {first_group}")
     } else {
@@ -88,11 +92,11 @@ fn diagnostic(
     let mut diagnostic =
         Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
             .note(effect)
-            .owned_by(other_group.owner());
+            .owned_by(other.group.owner());
     if span != related {
         diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
     }
-    if directive == SOCKET {
+    if directive == SOCKET && model.has_spec {
         diagnostic.level = Level::Error;
     }
     diagnostic.help(if same_group {

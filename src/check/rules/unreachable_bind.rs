@@ -6,7 +6,7 @@ use crate::check::failover::monitored_deployments;
 use crate::check::rule;
 use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
-use crate::model::peers::Link;
+use crate::model::peers::{Link, LinkKind};
 use crate::model::{HostId, Model, Node, NodeGroup, Origin, SettingValue};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
@@ -21,7 +21,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
     if !model.has_spec {
-        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+        return diagnostics.extend(
+            model.peers.links().filter_map(|link| check_link(&link).or_else(|| check_announced(&link))),
+        );
     }
     let mut reported = BTreeSet::new();
     for servers in NodeGroup::all(model) {
@@ -134,6 +136,22 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         );
         Diagnostic::new(RULE, span, title)
             .help("make sure that it has a password, then add an address that its peers can reach")
+    })
+}
+
+/// Sentinels connect to a replica at the address that it announces.
+fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
+    let server = link.server.config();
+    let (address, span) = (server.text("replica-announce-ip")?, server.span("replica-announce-ip")?);
+    let is_discovered = matches!(link.kind, LinkKind::Monitoring(_)) && link.address.is_none();
+    (is_discovered && link.client.has_own_network() && is_loopback(address.as_bytes())).then(|| {
+        let title = format!(
+            "sentinels cannot reach or promote `{}`: it announces a loopback address",
+            link.server.name.value
+        );
+        let diagnostic = Diagnostic::new(RULE, span, title)
+            .help("announce an address that both sentinels and clients can reach");
+        Diagnostic { level: Level::Warning, ..diagnostic }
     })
 }
 

@@ -15,7 +15,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 _ if address.is_loopback() && client.has_own_network() => {
                     check_loopback(peers, client, address)
                 }
-                Some((_, server)) => check_role(client, server, address),
+                Some((_, server)) => check_role(client, server, address)
+                    .or_else(|| check_cycle(peers, client, server, address)),
                 None => check_port(peers, client, address),
             });
         }
@@ -52,6 +53,24 @@ fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
         .help("monitor the primary: sentinels find the replicas through it")
         .note("a sentinel considers a primary down if it keeps reporting that it is a replica");
     Some(Diagnostic { level: Level::Warning, ..diagnostic })
+}
+
+/// Reported for the first of the two servers.
+fn check_cycle(
+    peers: &Peers,
+    client: &Peer,
+    server: &Peer,
+    address: &Spanned<Address>,
+) -> Option<Diagnostic> {
+    let upstream = server.replicaof().filter(|_| client.name.span < server.name.span)?;
+    std::ptr::eq(peers.resolve(server, &upstream)?.1, client).then(|| {
+        let title = format!("`{}` and `{}` are replicas of each other", client.name.value, server.name.value);
+        let diagnostic = Diagnostic::new(RULE, address.span, title)
+            .related(upstream.span, "this points back")
+            .help("remove `replicaof` from the one that has the data")
+            .note("neither syncs, and both refuse writes");
+        Diagnostic { level: Level::Warning, ..diagnostic }
+    })
 }
 
 fn check_port(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {

@@ -107,6 +107,8 @@ impl Container {
         let image_dir = image.facts.and_then(|facts| facts.working_dir.clone()).unwrap_or_else(|| "/".into());
         let mut files = self.files.clone();
         files.is_stock_image = image.stock().is_some();
+        let fixed = self.runtime.mounts.iter().filter(|mount| mount.is_read_only || mount.is_single_file);
+        files.fixed_paths = fixed.map(|mount| mount.path.clone()).collect();
         Process {
             args: image.args(),
             env: self.env.clone(),
@@ -188,10 +190,13 @@ impl Container {
         }
         // A custom image has its own working directory.
         runtime.working_dir.take_if(|_| image.facts.is_none() && self.working_dir.is_none());
-        runtime.flags_variable = image
+        let scripted = image
             .facts
-            .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())))
-            .and_then(|facts| facts.flags_variable.as_deref());
+            .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())));
+        runtime.flags_variable = scripted.and_then(|facts| facts.flags_variable.as_deref());
+        runtime.primary_password_variable = scripted
+            .and_then(|facts| facts.primary_variables.as_ref())
+            .and_then(|(host, password)| call.process.env.contains(host).then_some(password.as_str()));
         if startup.server_calls.len() == 1
             && server.unknowns.iter().all(|unknown| unknown.scope == UnknownScope::Version)
         {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::diagnostic::{MappedText, Span, Spanned};
 use crate::import::loader::normalize;
@@ -13,6 +14,8 @@ pub(crate) struct FileSystem {
     entries: BTreeMap<PathBuf, Spanned<FileEntry>>,
     /// Whether we know the image, and no unknown program may have added files to it.
     pub is_stock_image: bool,
+    /// Read-only mounts and files that are mounted alone. A rename cannot replace them.
+    pub fixed_paths: Arc<[PathBuf]>,
 }
 
 #[derive(Debug, Clone)]

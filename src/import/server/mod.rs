@@ -37,6 +37,8 @@ pub struct ExistingServer {
     pub engine: Option<Engine>,
     /// With the span of the image tag.
     pub release: Option<Spanned<Release>>,
+    /// Whether a search found its file, so that nobody says that it is meant for a current release.
+    pub may_be_outdated: bool,
     /// Whether its image loads modules.
     pub has_modules: bool,
     /// `None` for a configuration file alone.
@@ -67,6 +69,7 @@ impl ExistingServer {
             addresses: Vec::new(),
             engine: None,
             release: None,
+            may_be_outdated: false,
             has_modules: false,
             runtime: None,
             docs: Vec::new(),

@@ -39,6 +39,30 @@ impl ImportedInstance<'_> {
         monitored.map(|(host, port)| (host.value, port)).chain(self.replica_of.clone())
     }
 
+    /// False only if all of its primaries were read, and have no password or users.
+    pub(crate) fn may_need_login(&self, instances: &[ImportedInstance<'_>]) -> bool {
+        self.primaries().any(|(host, port)| {
+            find_server(instances, self, &host, port).map(|index| &instances[index]).is_none_or(|primary| {
+                primary.config.get("requirepass").is_some() || !primary.users.entries.is_empty()
+            })
+        })
+    }
+
+    /// Whether it could have an address that its input does not state: that of its host, or one that Docker assigns.
+    fn may_have_address(&self, host: &str, is_monitored: bool) -> bool {
+        let Some(runtime) =
+            self.server.runtime.as_ref().filter(|runtime| runtime.platform == Platform::Docker)
+        else {
+            return self.address.is_none();
+        };
+        let is_ip = |host: &str| host.parse::<IpAddr>().is_ok();
+        let is_on_host =
+            !self.has_own_network() || runtime.ports.iter().any(|port| port.published == Some(self.port));
+        // Sentinels write the assigned address into their files.
+        let is_assigned = is_monitored && !self.server.addresses.iter().any(|own| is_ip(own));
+        self.address.is_none() || ((is_ip(host) || !is_address(host)) && (is_on_host || is_assigned))
+    }
+
     /// How much of `host` identifies this server, if the address leads to it.
     fn match_length(&self, client: &ImportedInstance<'_>, host: &str, port: u16) -> Option<usize> {
         let listens = self.port == port || self.port_setting(&["tls-port"]) == Some(port);
@@ -105,17 +129,19 @@ pub(crate) fn assume_primary_addresses(instances: &mut [ImportedInstance<'_>]) -
         }
     }
     let mut assumed = Vec::new();
-    for (port, mut hosts) in unmatched.into_iter().filter(|(_, hosts)| hosts.len() == 1) {
-        let mut candidates = instances.iter_mut().enumerate().filter(|(_, server)| {
+    for (port, mut hosts) in unmatched {
+        let Some(host) = hosts.pop_first().filter(|_| hosts.is_empty()) else { continue };
+        let mut sentinels = instances.iter().filter(|client| !client.is_data_server());
+        let is_monitored = sentinels.any(|sentinel| sentinel.primaries().any(|(other, _)| other == host));
+        let mut candidates = instances.iter().enumerate().filter(|(_, server)| {
             server.is_data_server()
                 && server.port == port
-                && server.address.is_none()
                 && server.replica_of.is_none()
+                && server.may_have_address(&host, is_monitored)
         });
-        if let (Some((index, primary)), None) = (candidates.next(), candidates.next()) {
-            primary.address = hosts.pop_first();
-            assumed.push(index);
-        }
+        let (Some((index, _)), None) = (candidates.next(), candidates.next()) else { continue };
+        instances[index].address = Some(host);
+        assumed.push(index);
     }
     assumed
 }

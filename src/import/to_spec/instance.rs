@@ -182,6 +182,13 @@ impl<'s> ImportedInstance<'s> {
         matches!(self.platform(), Some(Platform::Docker | Platform::Kubernetes))
     }
 
+    /// Whether the placeholder `name` may come from a file or a whole Secret, so that its name does not identify it.
+    pub(crate) fn has_unidentified_source(&self, name: &str) -> bool {
+        let (env, placeholder) = (&self.server.env, format!("${{{name}}}"));
+        let is_pod = self.server.runtime.iter().any(|runtime| runtime.workload.is_some());
+        env.unread_source.is_some() || (is_pod && env.names_with_value(&placeholder).count() == 0)
+    }
+
     /// Whether both are pods or containers from one template.
     pub(super) fn is_copy_of(&self, other: &ImportedInstance<'_>) -> bool {
         self.is_container()

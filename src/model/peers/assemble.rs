@@ -1,6 +1,7 @@
 //! Turns existing servers into deployments and sentinel sets, for the rules that count and compare nodes.
 
 use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use super::{Network, Peer, Peers, ReplicaSet};
@@ -33,6 +34,29 @@ impl Peers {
         }
     }
 
+    /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
+    fn machine(&self, set: &ReplicaSet, peer: &Peer) -> Option<IpAddr> {
+        let servers = set.servers().map(|index| &self.all[index]);
+        let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number("port")).collect();
+        let is_local = peer.sentinel.is_none()
+            && !set.replicas.is_empty()
+            && ports.len() > set.replicas.len()
+            && servers.filter_map(Peer::replicaof).all(|address| address.is_loopback());
+        if is_local { Some(Ipv4Addr::LOCALHOST.into()) } else { peer.bound_ip() }
+    }
+
+    /// Equal for files that run at the same time. Unrelated files for one address may be alternatives.
+    fn set_name(&self, set: &ReplicaSet) -> String {
+        let first = set.primary.or_else(|| Some(set.sentinels.first()?.0));
+        first.map(|index| &self.all[index]).map_or_else(String::new, |peer| {
+            if peer.config().bool_equals("cluster-enabled", true) {
+                peer.name_without_digits()
+            } else {
+                peer.name.value.clone()
+            }
+        })
+    }
+
     /// Whether these members of a set are likely to be all of their kind.
     ///
     /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
@@ -47,6 +71,13 @@ impl Peers {
         let minimum = if members.iter().all(|index| is_private(&self.all[*index])) { 2 } else { 3 };
         let mut others = self.all.iter().enumerate().filter(|(index, _)| !members.contains(index));
         (minimum..=MAX_COPIES).contains(&count) && !others.any(|(_, peer)| may_belong(peer))
+    }
+}
+
+impl Model {
+    /// Whether the input shows the machine and file system of a node. Such a host of a file is named after its address.
+    pub(crate) fn is_host_known(&self, node: &Node) -> bool {
+        self.has_spec || self.host(node.host).name.parse::<IpAddr>().is_ok()
     }
 }
 
@@ -73,7 +104,7 @@ impl Assembler<'_> {
         let mut deployment = Deployment {
             name: first.name.clone(),
             shared_settings: Arc::default(),
-            nodes: self.nodes(&members),
+            nodes: self.nodes(set, &members),
             all_nodes_resolved: set.primary.is_some()
                 && members.len() > 1
                 && peers.is_complete(set, &members, may_be_replica),
@@ -107,7 +138,7 @@ impl Assembler<'_> {
         let mut sentinels = SentinelSet {
             name: name.clone(),
             shared_settings: Arc::default(),
-            nodes: self.nodes(&members),
+            nodes: self.nodes(set, &members),
             invalid_settings: self.invalid_settings(&members),
             ..first.sentinel.as_ref()?.sentinels.first()?.clone()
         };
@@ -126,7 +157,7 @@ impl Assembler<'_> {
         members.iter().flat_map(|index| self.peers.all[*index].deployment.invalid_settings.clone()).collect()
     }
 
-    fn nodes(&mut self, members: &[usize]) -> Vec<Node> {
+    fn nodes(&mut self, set: &ReplicaSet, members: &[usize]) -> Vec<Node> {
         let peers = members.iter().map(|index| &self.peers.all[*index]);
         let copies: Vec<&Peer> =
             peers.flat_map(|peer| std::iter::repeat_n(peer, peer.copies.min(MAX_COPIES))).collect();
@@ -135,7 +166,7 @@ impl Assembler<'_> {
                 peer.sentinel.iter().flat_map(|model| &model.sentinels).find_map(|set| set.nodes.first());
             Node {
                 id: NodeId(peer.name.value.clone()),
-                host: self.add_host(peer),
+                host: self.add_host(set, peer),
                 span: peer.name.span,
                 port: sentinel.unwrap_or(peer.node()).port,
                 overrides: (*peer.deployment.shared_settings).clone(),
@@ -145,10 +176,14 @@ impl Assembler<'_> {
     }
 
     /// Hosts get the same address only if their servers are known to compete for ports.
-    fn add_host(&mut self, peer: &Peer) -> HostId {
+    fn add_host(&mut self, set: &ReplicaSet, peer: &Peer) -> HostId {
         let is_first = self.placed.insert(peer.name.span) && !peer.is_unknown("bind");
         let bind = peer.config().value("bind").map(ToString::to_string).unwrap_or_default();
+        let machine = self.peers.machine(set, peer).map(|ip| ip.to_string()).unwrap_or_default();
         let (name, address) = match peer.network() {
+            Network::Unknown if is_first && !machine.is_empty() => {
+                (machine.as_str(), format!("{} {machine}", self.peers.set_name(set)))
+            }
             Network::Pod(span) if is_first => ("their pod", format!("{span:?} {bind}")),
             // With a replica count, Swarm may spread the services over several hosts.
             Network::DockerHost

@@ -80,7 +80,9 @@ impl<'m> Link<'m> {
             (Network::Unknown, _) | (_, Network::Unknown) => self.address.as_ref().is_some_and(|address| {
                 !address.is_loopback() && address.host.parse::<std::net::IpAddr>().is_ok()
             }),
-            (client, server) => client != server,
+            (client, server) => {
+                client != server && !(self.client.may_share_network() && self.server.may_share_network())
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! One existing server, as other servers see it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::path::Path;
 
 use crate::diagnostic::{Span, Spanned};
@@ -111,6 +112,21 @@ impl Peer {
         })
     }
 
+    /// The address in `bind` that shows which machine a file is for.
+    pub(super) fn bound_ip(&self) -> Option<IpAddr> {
+        let Value::Addresses(addresses) = self.config().value("bind")? else { return None };
+        let ips = addresses.iter().filter_map(|address| str::from_utf8(address).ok()?.parse::<IpAddr>().ok());
+        let mut specific = ips.filter(|ip| !ip.is_loopback() && !ip.is_unspecified());
+        // Of several addresses, one may exist on every machine.
+        specific.next().filter(|_| specific.next().is_none())
+    }
+
+    /// Whether it may use the network namespace of another Compose service.
+    pub(super) fn may_share_network(&self) -> bool {
+        matches!(self.network(), Network::Container(_))
+            && self.runtime.iter().any(|runtime| runtime.network.is_some())
+    }
+
     pub(super) fn has_host(&self, host: &str) -> bool {
         let is_bound = matches!(self.config().value("bind"), Some(Value::Addresses(list)) if list.iter().any(|address| address == host.as_bytes()));
         let path = Path::new(&self.name.value);
@@ -136,8 +152,11 @@ impl Peer {
 
     /// Whether their names differ only in numbers, as `node1/redis.conf` and `node2/redis.conf` do.
     pub(crate) fn is_sibling_of(&self, other: &Peer) -> bool {
-        let letters = |peer: &Peer| peer.name.replace(|c: char| c.is_ascii_digit(), "");
-        letters(self) == letters(other)
+        self.name_without_digits() == other.name_without_digits()
+    }
+
+    pub(super) fn name_without_digits(&self) -> String {
+        self.name.replace(|c: char| c.is_ascii_digit(), "")
     }
 
     /// Whether both are meant to run, as opposed to being two variants of one file.

@@ -55,6 +55,11 @@ impl Group {
         let mut loader = Loader::new(&files);
         let servers = self.read_into(&mut loader);
         let mut stack = loader.finish(servers);
+        if matches!(self.format(), InputFormat::Conf | InputFormat::Systemd) && !self.is_named() {
+            for server in &mut stack.servers {
+                server.may_be_outdated = true;
+            }
+        }
         if stack.servers.is_empty() && !self.is_named() {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image =

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Copies, declared_replicas};
-use crate::check::rules::{endless_failover, hasty_failover, maxmemory_too_small};
+use crate::check::rules::{endless_failover, hasty_failover, maxmemory_too_small, too_few_masters};
 use crate::check::{apply_lints, check_where};
 use crate::diagnostic::{
     Diagnostic, Diagnostics, Level, Needs, Rule, RuleGroup, Sources, Span, Spanned, builtin,
@@ -16,16 +16,6 @@ use crate::spec::Date;
 
 /// Rules compare servers in pairs. Identical pods count once.
 const MAX_PEERS: usize = 250;
-
-/// These need to know the machine, file system or shard of each node, which configuration files do not say.
-const PLACEMENT_RULES: [&str; 6] = [
-    "does-not-survive",
-    "majority-in-one-place",
-    "replica-placement",
-    "shared-data-dir",
-    "shared-file",
-    "too-few-masters",
-];
 
 /// Adds the findings of the topology rules to those of the single servers.
 pub(super) fn check_together(stack: &Stack, checked: &[Copies], today: Date, diagnostics: &mut Diagnostics) {
@@ -48,8 +38,8 @@ pub(super) fn check_together(stack: &Stack, checked: &[Copies], today: Date, dia
 
 fn applies(rule: &Rule) -> bool {
     let finds_more_with_roles = [endless_failover::RULE, hasty_failover::RULE, maxmemory_too_small::RULE];
-    (rule.needs == Needs::Topology && !PLACEMENT_RULES.contains(&rule.name))
-        || finds_more_with_roles.contains(&rule)
+    // Shards are assigned at run time.
+    (rule.needs == Needs::Topology && rule != too_few_masters::RULE) || finds_more_with_roles.contains(&rule)
 }
 
 fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
@@ -112,11 +102,11 @@ fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diag
         diagnostic.rule.group == RuleGroup::Acl
             || diagnostic.span().is_some_and(|span| matches!(sources.slice(span), "bind" | "protected-mode"))
     };
-    let reported: BTreeSet<_> = alone.iter().map(|diagnostic| (diagnostic.rule, diagnostic.span())).collect();
+    let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.level, diagnostic.span());
+    let reported: BTreeSet<_> = alone.iter().map(key).collect();
     let broken: BTreeSet<_> = alone.iter().filter(is_error).map(line).collect();
-    together.retain_mut(|diagnostic| {
-        !reported.contains(&(diagnostic.rule, diagnostic.span())) && !broken.contains(&line(diagnostic))
-    });
+    together
+        .retain_mut(|diagnostic| !reported.contains(&key(diagnostic)) && !broken.contains(&line(diagnostic)));
     let explained: BTreeSet<_> = together.iter().filter(is_error).map(line).collect();
     alone.retain_mut(|diagnostic| !(is_about_access(diagnostic) && explained.contains(&line(diagnostic))));
 }

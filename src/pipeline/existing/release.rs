@@ -153,7 +153,7 @@ impl ServerCheck<'_> {
         }
     }
 
-    /// An error stays an error if an older release accepts the file, but its help names that release.
+    /// If an older release accepts a line, its error names that release. In a file that may be outdated, it is unknown.
     fn run_current(&self) -> ServerResult {
         let Candidates { current, older } = Candidates::new(self.server);
         let mut result = self.run_best(&current, Certainty::Assumed);
@@ -169,11 +169,19 @@ impl ServerCheck<'_> {
         let old_errors = old.diagnostics.iter().filter(|diagnostic| diagnostic.level == Level::Error);
         let old_lines: BTreeSet<_> = old_errors.filter_map(|error| self.line_of(error)).collect();
         result.diagnostics.retain_mut(|diagnostic| {
-            if !diagnostic.rule.is_lint()
-                && self.line_of(diagnostic).is_some_and(|line| !old_lines.contains(&line))
-            {
-                diagnostic.notes.push(note.clone());
+            let line = self
+                .line_of(diagnostic)
+                .filter(|line| !diagnostic.rule.is_lint() && !old_lines.contains(line));
+            let Some(line) = line else { return true };
+            if self.server.may_be_outdated && diagnostic.level == Level::Error {
+                let reason = format!("{release} accepts this line, but {assumed} does not start with it");
+                let unknown = Unknown::new(UnknownScope::Version, line, reason);
+                result
+                    .unknowns
+                    .push(unknown.help("pass `--version`, or check this file alone to see the error"));
+                return false;
             }
+            diagnostic.notes.push(note.clone());
             true
         });
         result

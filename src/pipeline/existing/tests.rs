@@ -43,6 +43,21 @@ fn one_mistake_in_a_replica_set_gives_one_finding() {
         ("n2/redis", "6379", "6380", "wrong-primary n2/redis.conf:5"),
         ("", "hz 10", "rename-command CONFIG x\nrename-command KEYS y", "renamed-for-peers n1/redis.conf:4"),
         ("", "hz 10", "min-replicas-to-write 3", "impossible-writes n1/redis.conf:4"),
+        ("n3", "bind 10.0.0.3", "bind 10.0.0.2", "port-clash n3/redis.conf:1"),
+        ("n3", "bind 10.0.0.3", "bind 10.0.0.1\nport 6380", "replica-placement n3/redis.conf:1"),
+        (
+            "n1",
+            "hz 10",
+            "replicaof 10.0.0.2 6379",
+            "wrong-primary n1/redis.conf:4, wrong-primary n1/sentinel.conf:1",
+        ),
+        (
+            "n1",
+            "hz 10",
+            "tls-port 1\ntls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c",
+            "plain-links n2/redis.conf:5",
+        ),
+        ("", "hz 10", "dir /srv\npidfile /run/a", ""),
         ("n2", "hz 10", "maxmemory 1gb", "unequal-maxmemory n2/redis.conf:4"),
     ] {
         let edit = |(path, text): &(String, String)| {
@@ -95,5 +110,36 @@ fn an_image_is_only_judged_by_what_is_known() {
     ] {
         let text = format!("services:\n  kv:\n    image: {image}\n    command: {command}\n");
         assert_eq!(findings(&[("compose.yaml", &text)]), expected, "{image} {command}");
+    }
+}
+
+#[test]
+fn files_are_only_shared_on_one_machine() {
+    for (line, role, expected) in [
+        ("dir /srv", "replicaof 127.0.0.1 6379", "shared-data-dir b.conf:2"),
+        ("pidfile /run/a", "replicaof 127.0.0.1 6379", "shared-file b.conf:2"),
+        ("dir ./", "replicaof 127.0.0.1 6379", ""),
+        ("dir /srv", "", ""),
+    ] {
+        let first = format!("bind 127.0.0.1\n{line}\n");
+        let second = format!("{first}port 6380\n{role}\n");
+        assert_eq!(findings(&[("a.conf", &first), ("b.conf", &second)]), expected, "{line} {role}");
+    }
+}
+
+#[test]
+fn sentinels_that_bind_one_address_fail_together() {
+    let sentinel = |host, port| {
+        format!("bind 10.0.0.{host}\nport {port}\nrequirepass s\nsentinel monitor m 10.0.0.1 6379 2\n")
+    };
+    for host in [1, 3] {
+        let found = findings(&[
+            ("r1.conf", "bind 10.0.0.1\n"),
+            ("r2.conf", "bind 10.0.0.2\nreplicaof 10.0.0.1 6379\n"),
+            ("s1.conf", &sentinel(1, 26379)),
+            ("s2.conf", &sentinel(2, 26379)),
+            ("s3.conf", &sentinel(host, 26380)),
+        ]);
+        assert_eq!(found.contains("majority-in-one-place"), host == 1, "{found}");
     }
 }

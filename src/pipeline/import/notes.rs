@@ -7,6 +7,7 @@ use super::lines::{LineOutcome, LineReport};
 use super::rendered::Rendered;
 use crate::diagnostic::{Level, Redaction, Sources, Span, builtin};
 use crate::import::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
+use crate::model::runtime::NetworkMode;
 use crate::model::{AnyNode, Setting};
 use crate::pipeline::Compiled;
 use crate::spec::SecretRef;
@@ -101,23 +102,27 @@ fn severity(level: Level) -> Severity {
     if level == Level::Error { Severity::Error } else { Severity::Warning }
 }
 
-/// Containers can fill a variable of the same name from different Secrets.
+/// Containers can fill a variable of the same name from different sources.
 pub(super) fn shared_variables(
+    instances: &[ImportedInstance<'_>],
     nodes: &BTreeMap<usize, Rendered<'_>>,
     secrets: &ImportedSecrets,
 ) -> Vec<Note> {
     let mut deployments: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    for Rendered { node, .. } in
-        nodes.values().filter(|rendered| matches!(rendered.node, AnyNode::Server(..)))
+    let mut ambiguous = BTreeSet::new();
+    for (index, Rendered { node, .. }) in
+        nodes.iter().filter(|(_, rendered)| matches!(rendered.node, AnyNode::Server(..)))
     {
         if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
             deployments.entry(name).or_default().insert(node.group_dir());
+            ambiguous.extend(instances[*index].has_unidentified_source(name).then_some(name.as_str()));
         }
     }
     deployments
         .retain(|name, sharing| sharing.len() > 1 && secrets.variables().all(|(known, _)| known != *name));
-    let note = |name| {
-        Note::warning(format!("several deployments use `{name}`: rename it where the passwords differ"))
+    let note = |name: &str| Note {
+        severity: if ambiguous.contains(name) { Severity::Unknown } else { Severity::Warning },
+        message: format!("several deployments use `{name}`: rename it where the passwords differ"),
     };
     deployments.into_keys().map(note).collect()
 }
@@ -125,6 +130,7 @@ pub(super) fn shared_variables(
 /// What comparing settings does not show about one server.
 pub(super) fn about_server(
     instance: &ImportedInstance<'_>,
+    instances: &[ImportedInstance<'_>],
     node: Option<&Rendered<'_>>,
     sources: &Sources,
 ) -> Vec<Note> {
@@ -175,10 +181,21 @@ pub(super) fn about_server(
     if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
         add(Severity::Warning, "everyone who can read the spec knows the new names in `rename-command`");
     }
-    if server.kind == ConfigKind::Sentinel && server.live.is_some() {
-        notes.push(Note::warning(
-            "running sentinels do not show `auth-pass`: if they have one, set their `auth`",
-        ));
+    let network = server.runtime.as_ref().and_then(|runtime| runtime.network);
+    if instances.len() > 1 && network.is_some_and(|network| network.value == NetworkMode::Host) {
+        add(
+            Severity::Warning,
+            "it uses the host network: make sure that its `address` is that of the machine",
+        );
+    }
+    if let Some(note) = server.runtime.as_ref().and_then(|runtime| runtime.operator_users_note) {
+        add(Severity::Warning, note);
+    }
+    if server.kind == ConfigKind::Sentinel && server.live.is_some() && instance.may_need_login(instances) {
+        add(
+            Severity::Unknown,
+            "a login may be lost: running sentinels do not show `auth-pass`, so set their `auth`",
+        );
     }
     notes
 }

@@ -58,6 +58,8 @@ pub struct Image {
     /// The variable for options, where a `command` would bypass the image's scripts.
     pub flags_variable: Option<String>,
     pub password_variable: Option<String>,
+    /// The variables for the host and the password of its primary.
+    pub primary_variables: Option<(String, String)>,
     /// Whether the file that `NAME_FILE` names overrides each variable `NAME`.
     #[serde(default)]
     pub reads_file_variables: bool,

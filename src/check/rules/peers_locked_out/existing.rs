@@ -81,10 +81,12 @@ fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
     let PeerCredentials { user, password } = link.credentials()?;
     let server = link.server;
     let required = authentication(&server.deployment, server.node());
-    let directive = match link.kind {
-        LinkKind::Replication | LinkKind::FutureReplication => "masterauth".to_owned(),
-        LinkKind::Monitoring(monitor) => format!("sentinel auth-pass {}", monitor.master_name),
-        LinkKind::Voting { .. } => "sentinel sentinel-pass".to_owned(),
+    let variable = link.client.runtime.as_ref().and_then(|runtime| runtime.primary_password_variable);
+    let directive = match (link.kind, variable) {
+        (LinkKind::Voting { .. }, _) => "sentinel sentinel-pass".to_owned(),
+        (LinkKind::Replication | LinkKind::Monitoring(_), Some(variable)) => variable.to_owned(),
+        (LinkKind::Replication | LinkKind::FutureReplication, _) => "masterauth".to_owned(),
+        (LinkKind::Monitoring(monitor), None) => format!("sentinel auth-pass {}", monitor.master_name),
     };
     let help = format!("set `{directive}` to the password of `{}`", server.name.value);
     let Some(password) = password else {

@@ -95,6 +95,24 @@ pub(super) fn filter(program: &str, args: &[&str], input: &MappedText) -> Option
     }
 }
 
+/// Translates a basic regular expression without groups to the syntax of the `regex` crate.
+fn translate_pattern(pattern: &str) -> Option<String> {
+    let (mut regex, mut chars) = (String::new(), pattern.chars());
+    while let Some(c) = chars.next() {
+        match c {
+            // Between brackets, a backslash is literal.
+            '\\' => {
+                regex.extend([c, chars.next().filter(|c| "$.*^s".contains(*c) && !pattern.contains('['))?])
+            }
+            '^' if regex.is_empty() || regex.ends_with('[') => regex.push(c),
+            '$' if chars.as_str().is_empty() => regex.push(c),
+            '^' | '$' | '(' | ')' | '{' | '}' | '+' | '?' | '|' => regex.extend(['\\', c]),
+            _ => regex.push(c),
+        }
+    }
+    (!regex.is_empty()).then_some(regex)
+}
+
 /// Applies one `s` command of sed without groups. `spend` approves an amount of work.
 pub(super) fn substitute(
     input: &MappedText,
@@ -108,35 +126,29 @@ pub(super) fn substitute(
         return None;
     };
     let (pattern, replacement) = (script.slice_ref(pattern), script.slice_ref(replacement));
-    // What remains means the same to sed and to the `regex` crate.
-    let pattern = printable(&pattern)
-        .filter(|pattern| !pattern.is_empty() && !pattern.contains(['\\', '(', ')', '{', '+', '?', '|']))?;
-    if pattern.trim_start_matches('^').trim_end_matches('$').contains(['^', '$'])
-        || replacement.contains(['\\', '&'])
-        || !spend(COMPILE_WORK)
-    {
+    let pattern = translate_pattern(printable(&pattern)?)?;
+    if replacement.contains(['\\', '&', '\n']) || !spend(COMPILE_WORK + input.heap_size()) {
         return None;
     }
-    let regex = regex::bytes::RegexBuilder::new(pattern).unicode(false).build().ok()?;
-    let mut output = input.slice(0..0);
-    for line in input.split_inclusive('\n').map(|line| input.slice_ref(line)) {
-        spend(STEP + line.len()).then_some(())?;
+    let regex = regex::bytes::RegexBuilder::new(&pattern).unicode(false).build().ok()?;
+    let limit = if flags == "g" { usize::MAX } else { 1 };
+    let (mut output, mut copied, mut start) = (input.slice(0..0), 0, 0);
+    for line in input.split_inclusive('\n') {
         // An unknown value may match, unless it was put into a line of a template.
-        line.parts().next()?.known()?;
-        let mut copied = 0;
-        for found in regex.find_iter(line.trim_end_matches('\n').as_bytes()).take(if flags == "g" {
-            usize::MAX
-        } else {
-            1
-        }) {
-            line.slice(found.range())
+        if line.starts_with('$') {
+            input.slice(start..start + 1).known().filter(|_| spend(STEP))?;
+        }
+        for found in regex.find_iter(line.trim_end_matches('\n').as_bytes()).take(limit) {
+            input
+                .slice_ref(line.get(found.range())?)
                 .known()
                 .filter(|_| spend(STEP + line.len() + replacement.heap_size()))?;
-            output.push(&line.slice(copied..found.start()));
+            output.push(&input.slice(copied..start + found.start()));
             output.push(&replacement);
-            copied = found.end();
+            copied = start + found.end();
         }
-        output.push(&line.slice(copied..line.len()));
+        start += line.len();
     }
+    output.push(&input.slice(copied..input.len()));
     Some(output)
 }

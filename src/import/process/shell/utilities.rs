@@ -179,6 +179,21 @@ impl Interpreter<'_, '_> {
         self.print(Content { text: output, unknowns });
     }
 
+    /// `None` if the result is unknown.
+    fn substitute_in_place(&mut self, file: &MappedText, scripts: &[MappedText]) -> Option<()> {
+        let (path, mut content) = (self.resolve(file)?, self.read_file(file)?);
+        let may_fail = self.state.files.fixed_paths.iter().any(|fixed| path.starts_with(fixed));
+        // The edit may also apply to lines that only some branches write.
+        if may_fail || !content.unknowns.is_empty() {
+            return None;
+        }
+        for script in scripts {
+            content.text = text::substitute(&content.text, script, &mut |work| self.spend(work))?;
+        }
+        self.store(&path, content.into());
+        Some(())
+    }
+
     fn sed(&mut self, args: &[MappedText]) {
         let (mut scripts, mut files, mut options, mut rest) =
             (Vec::new(), Vec::new(), Vec::new(), args.iter().cloned());
@@ -193,7 +208,11 @@ impl Interpreter<'_, '_> {
         if has_flag(&options, 'i') || options.iter().any(|option| option.starts_with("--in-place")) {
             // Removing carriage returns changes nothing for us.
             if !matches!(strs(&scripts)[..], [r"s/\r$//" | r"s/\r$//g" | r"s/\r//" | r"s/\r//g"]) {
-                files.iter().for_each(|file| self.edit(file, "`sed -i`"));
+                for file in &files {
+                    if strs(&options) != ["-i"] || self.substitute_in_place(file, &scripts).is_none() {
+                        self.edit(file, "`sed -i`");
+                    }
+                }
             }
             return;
         }

@@ -38,7 +38,9 @@ impl Pod<'_> {
                 }
                 None => self.value_from(&variable["valueFrom"], container),
             };
-            env.set(name, value.unwrap_or_else(|| MappedText::unknown(name, name.span())), Some(name.span()));
+            let placeholder =
+                || self.manifests.placeholder(name, &variable["valueFrom"]["secretKeyRef"], self.workload);
+            env.set(name, value.unwrap_or_else(placeholder), Some(name.span()));
         }
         env
     }

@@ -1,6 +1,6 @@
 //! The resources of one directory, and the references between them.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -68,6 +68,8 @@ pub(super) struct Manifests {
     index: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
     pub kustomization: Kustomization,
     pub budget: Budget,
+    /// For each variable, a number for each namespace, Secret and key that fills it but could not be read.
+    unread_secrets: RefCell<BTreeMap<String, BTreeMap<[String; 3], usize>>>,
 }
 
 impl Manifests {
@@ -91,6 +93,22 @@ impl Manifests {
             manifests.add(map);
         }
         manifests
+    }
+
+    /// The placeholder for a variable. If different Secrets fill variables of this name, each gets its own.
+    pub(super) fn placeholder(&self, name: &MappedText, selector: &Yaml, from: &Resource) -> MappedText {
+        let mut unique = name.as_str().to_owned();
+        if let (Some(secret), Some(key)) = (selector["name"].as_str(), selector["key"].as_str()) {
+            let mut variables = self.unread_secrets.borrow_mut();
+            let numbers = variables.entry(unique.clone()).or_default();
+            let next = numbers.len() + 1;
+            let number =
+                *numbers.entry([from.namespace_or_default(), secret, key].map(str::to_owned)).or_insert(next);
+            if number > 1 {
+                unique = format!("{unique}_{number}");
+            }
+        }
+        MappedText::unknown(&unique, name.span())
     }
 
     fn add_document(&mut self, yaml: &Yaml, loader: &mut Loader<'_>) {

@@ -181,6 +181,8 @@ impl<'a> PodSet<'a> {
             .get("settings-field")
             .filter(|_| !self.binary.ends_with("sentinel"))
             .map(String::as_str);
+        self.container.runtime.operator_users_note =
+            TEMPLATES[self.operator].get("users-note").map(String::as_str);
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
         let pod = |ordinal| {
             let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
