@@ -20,6 +20,7 @@ pub enum Platform {
 
 /// An option is `None`, and a list is empty, if the input does not set it.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Runtime {
     pub platform: Platform,
     /// `None` for a custom image or a unit.

@@ -133,7 +133,7 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     }
     match name.as_str() {
         "sentinel" if matches!(change.action, None | Some(Action::Manual(_))) => {
-            change.action = Some(Action::Restart)
+            change.action = Some(Action::Restart);
         }
         "dir" => change.action = Some(Action::risky_restart(DATA_MOVES)),
         "appendonly" if new.words(&name).last().is_some_and(|word| word.eq_ignore_ascii_case("yes")) => {

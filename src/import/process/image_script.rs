@@ -76,7 +76,7 @@ impl ScriptRun<'_, '_> {
                 }
             }
             ScriptAction::Discover(name) => {
-                self.process.env.set(name, MappedText::unknown(name, self.image.span), None)
+                self.process.env.set(name, MappedText::unknown(name, self.image.span), None);
             }
             ScriptAction::Require(name) => self.require(name),
             ScriptAction::Unknown(reason) => self.add_unknown(self.image.span, reason.clone()),

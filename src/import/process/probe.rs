@@ -63,7 +63,7 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
             "--tls" => uses_tls = true,
             "-e" => checks_reply = checks_reply.and(Some(true)),
             "-n" | "-t" | "--user" | "--cert" | "--key" | "--cacert" | "--cacertdir" | "--sni" => {
-                _ = args.next()?
+                _ = args.next()?;
             }
             "-c" | "--raw" | "--no-raw" | "--no-auth-warning" | "--insecure" => {}
             option if option.starts_with('-') => return None,

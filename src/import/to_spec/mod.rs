@@ -18,7 +18,7 @@ pub(crate) use addresses::{assume_primary_addresses, find_server};
 pub(crate) use fleet::{SpecDraft, build_skeleton};
 pub(crate) use instance::ImportedInstance;
 pub(crate) use memcached::read_options as read_memcached_options;
-pub(crate) use secrets::{ImportedSecrets, computed_hash};
+pub(crate) use secrets::ImportedSecrets;
 pub(crate) use single::single_server_spec;
 pub(crate) use tables::{as_text, same_value, set_path, set_path_with_span};
 

@@ -50,10 +50,6 @@ impl ImportedSecrets {
         self.may_be_edited = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
     }
 
-    pub(super) fn sources(&self) -> Option<&Sources> {
-        self.sources.as_ref()
-    }
-
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
         self.spans.push(span);
@@ -123,10 +119,4 @@ fn variable_at<'s>(sources: &'s Sources, span: Span, password: &str) -> Option<&
     let name = EXPANSION.captures(sources.slice(written)).or_else(before)?.iter().flatten().last()?.as_str();
     // A password can look like a variable.
     (!password.contains(name)).then_some(name)
-}
-
-/// If the ACL rule at `span` is a hash that a script computes: a placeholder for it, which differs between users.
-pub(crate) fn computed_hash(sources: &Sources, span: Span, user: &str) -> Option<String> {
-    let rule = sources.mapped(span);
-    (rule.starts_with("#${") && rule.has(Provenance::Unknown)).then(|| format!("{user} {}", rule.as_str()))
 }

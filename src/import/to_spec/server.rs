@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::secrets::{ImportedSecrets, computed_hash};
+use super::secrets::ImportedSecrets;
 use super::{ConfigKind, ExistingServer, args_span, source_span};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{self, Directive, DirectiveFacts, RepeatBehavior, Target, Version};
@@ -122,11 +122,8 @@ impl ServerTables {
             }
         }
         for span in user.rules.errors.iter().map(|error| source_span(source, error.span)) {
-            match secrets.sources().and_then(|sources| computed_hash(sources, span, &name)) {
-                Some(hash) => passwords.push(hash_reference(&hash, &name, span, secrets)),
-                // An invalid rule may be a password that is missing its `>`.
-                None => secrets.spans.push(span),
-            }
+            // An invalid rule may be a password that is missing its `>`.
+            secrets.spans.push(span);
         }
         let key = source_span(source, user.name.span);
         // Users are disabled unless they have the rule `on`.

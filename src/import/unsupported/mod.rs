@@ -124,7 +124,7 @@ fn starts_with_tag(text: &str) -> bool {
     TEMPLATE_TAGS.iter().any(|tag| text.trim_start().starts_with(tag))
 }
 
-/// Ignores tags inside scalars, which are data: a ConfigMap can hold another program's template.
+/// Ignores tags inside scalars, which are data: a `ConfigMap` can hold another program's template.
 fn is_yaml_template(text: &str) -> bool {
     if !TEMPLATE_TAGS.iter().any(|tag| text.contains(tag)) {
         return false;

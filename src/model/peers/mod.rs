@@ -48,7 +48,7 @@ impl Peers {
             if peer.sentinel.is_none() {
                 match peer.replicaof().and_then(|address| peers.root(peer, &address)) {
                     Some(root) if root != Root::Peer(index) => {
-                        sets.entry(root).or_default().replicas.push(index)
+                        sets.entry(root).or_default().replicas.push(index);
                     }
                     _ => sets.entry(Root::Peer(index)).or_default().primary = Some(index),
                 }

@@ -163,7 +163,7 @@ impl ServerCheck<'_> {
             names.extend(catalog::directives(target).iter().map(|directive| directive.name));
             match self.server.kind {
                 ConfigKind::Sentinel => {
-                    names.extend(sentinel::directives(target).iter().map(|directive| directive.name))
+                    names.extend(sentinel::directives(target).iter().map(|directive| directive.name));
                 }
                 ConfigKind::Memcached => names.extend(memcached::options().iter().map(|option| option.name)),
                 ConfigKind::Server | ConfigKind::Acl => {}

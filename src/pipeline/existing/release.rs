@@ -137,7 +137,7 @@ impl ServerCheck<'_> {
                 let mut result = self.run(choice);
                 let reason = format!("cachewright does not know {}, and checked it as {release}", tag.value);
                 let unknown = Unknown::new(UnknownScope::Version, tag.span, reason);
-                result.unknowns.push(unknown.help(format!("upgrade to {release} or later")));
+                result.unknowns.push(unknown.help("upgrade to a version that still gets security fixes"));
                 result.choice.release = tag.value;
                 result
             }

@@ -26,7 +26,7 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
         ConfigKind::Sentinel => implied.extend(is_unset("port").then_some(("port", Value::Integer(26379)))),
         ConfigKind::Server | ConfigKind::Acl => {
             let is_public = |dir: &Value| !original.sources.tainted_words.appear_in(&dir.to_string());
-            implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)))
+            implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)));
         }
     }
     implied.extend(default_bind(instance, original).map(|addresses| ("bind", addresses)));

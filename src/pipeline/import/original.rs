@@ -7,12 +7,12 @@ use super::lines::LineOutcome;
 use super::snapshot::{Key, Snapshot, untyped};
 use crate::diagnostic::{Provenance, SourceId, Sources, Span};
 use crate::import::{
-    ConfigKind, ExistingServer, ImportedInstance, as_text, computed_hash, read_memcached_options, source_span,
+    ConfigKind, ExistingServer, ImportedInstance, as_text, read_memcached_options, source_span,
 };
 use crate::servers::catalog::memcached::{self, OptionValue};
 use crate::servers::catalog::sentinel::{self, SentinelRepeat, SentinelScope};
 use crate::servers::catalog::{self, Modules, RepeatBehavior, SettingOwner};
-use crate::servers::text::acl::{AclRule, AclUser, Sensitive, read_conf_user};
+use crate::servers::text::acl::{AclRule, AclUser, read_conf_user};
 use crate::servers::text::conf::{Arg, ConfDirective};
 use crate::servers::value::{HostnamePolicy, Value, combine_lines, validate_option, validate_sentinel};
 use crate::spec::raw::RawValue;
@@ -245,12 +245,8 @@ impl<'s> Original<'s> {
             rules.push(rule.rule.clone());
         }
         for span in user.rules.errors.iter().map(|error| source_span(source, error.span)) {
-            if let Some(hash) = computed_hash(self.sources, span, &name) {
-                rules.push(AclRule::AddHash(Sensitive(hash)));
-            } else {
-                literals.push(span);
-                is_valid = false;
-            }
+            literals.push(span);
+            is_valid = false;
         }
         let reason = match self.provenance(&literals) {
             Some(Provenance::Unknown) => Some(LineOutcome::Unreadable),

@@ -12,7 +12,9 @@ impl Interpreter<'_, '_> {
         let (assignments, words) =
             words.split_at(words.iter().take_while(|word| word.assigned_name().is_some()).count());
         let Some((first, rest)) = words.split_first() else {
-            assignments.iter().for_each(|word| self.assign(word));
+            for word in assignments {
+                self.assign(word);
+            }
             if !assignments
                 .iter()
                 .flat_map(|word| &word.parts)
@@ -25,10 +27,12 @@ impl Interpreter<'_, '_> {
         match first.unquoted() {
             Some("[[") => self.state.status = self.conditional(&rest[..rest.len().saturating_sub(1)]),
             Some(name @ ("export" | "local" | "declare" | "typeset" | "readonly")) => {
-                self.declare(name, rest)
+                self.declare(name, rest);
             }
             Some("exec") if rest.is_empty() => {
-                redirects.iter().for_each(|redirect| self.open_descriptor(redirect))
+                for redirect in redirects {
+                    self.open_descriptor(redirect);
+                }
             }
             _ if matches!(first.parts[..], [(Part::Arithmetic(_), _)]) => {
                 self.state.status = self.expand_string(first).known().map(|value| value != "0");
@@ -45,7 +49,7 @@ impl Interpreter<'_, '_> {
                             shell.export(name);
                         }
                         shell.nested(|shell| shell.call(&args))
-                    })
+                    });
                 });
             }
         }

@@ -191,7 +191,7 @@ impl Interpreter<'_, '_> {
                 (None | Some(0), "<") => self.stdin = self.read_file(&target),
                 (None | Some(0), "<<" | "<<-") => self.stdin = Some(target.into()),
                 (None | Some(0), "<<<") => {
-                    self.stdin = Some(MappedText::from_iter([target, self.text("\n")]).into())
+                    self.stdin = Some(MappedText::from_iter([target, self.text("\n")]).into());
                 }
                 (None | Some(0), "<&") => self.stdin = Some(self.any_value("input").into()),
                 (Some(2), _) => self.stderr = self.stdout.clone().filter(|_| target.as_str() == "1"),
@@ -223,9 +223,9 @@ impl Interpreter<'_, '_> {
             format!("{editor} changes {}", quoted(name, "its file")),
         );
         if self.is_directory(&path) {
-            self.taint_below(&path, Some(&unknown))
+            self.taint_below(&path, Some(&unknown));
         } else {
-            self.taint(&path, &unknown)
+            self.taint(&path, &unknown);
         }
     }
 
@@ -406,7 +406,9 @@ impl Interpreter<'_, '_> {
             Err(_) => {}
         }
         let exists = !entries.is_empty();
-        entries.into_iter().for_each(|(path, entry)| self.store(&path, entry));
+        for (path, entry) in entries {
+            self.store(&path, entry);
+        }
         exists
     }
 

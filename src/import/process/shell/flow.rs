@@ -34,7 +34,9 @@ impl Interpreter<'_, '_> {
                 skipped.extend(pipeline.runs_if.map(|status| self.assume(status)));
                 self.pipeline(pipeline);
             }
-            skipped.into_iter().for_each(|state| self.join(state));
+            for state in skipped {
+                self.join(state);
+            }
         }
     }
 
@@ -113,7 +115,9 @@ impl Interpreter<'_, '_> {
             }
         }
         (self.span, self.state.status) = (span, Some(true));
-        ends.into_iter().for_each(|state| self.join(state));
+        for state in ends {
+            self.join(state);
+        }
     }
 
     fn for_loop(&mut self, header: &[Word], body: &[Pipeline]) {
@@ -183,7 +187,9 @@ impl Interpreter<'_, '_> {
         self.span = span;
         let caught: Vec<_> =
             self.jumps.extract_if(first.., |(kind, _)| jump == Jump::Exit || *kind == jump).collect();
-        caught.into_iter().for_each(|(_, state)| self.join(state));
+        for (_, state) in caught {
+            self.join(state);
+        }
     }
 
     pub(super) fn subshell(&mut self, run: impl FnOnce(&mut Self)) {

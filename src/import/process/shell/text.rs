@@ -102,7 +102,7 @@ fn translate_pattern(pattern: &str) -> Option<String> {
         match c {
             // Between brackets, a backslash is literal.
             '\\' => {
-                regex.extend([c, chars.next().filter(|c| "$.*^s".contains(*c) && !pattern.contains('['))?])
+                regex.extend([c, chars.next().filter(|c| "$.*^s".contains(*c) && !pattern.contains('['))?]);
             }
             '^' if regex.is_empty() || regex.ends_with('[') => regex.push(c),
             '$' if chars.as_str().is_empty() => regex.push(c),

@@ -100,7 +100,7 @@ impl Interpreter<'_, '_> {
             ("mkdir", Err(error))
                 if error == LookupError::Missing || self.test_file("-e", file) == Some(false) =>
             {
-                self.store(&path, FileEntry::Directory)
+                self.store(&path, FileEntry::Directory);
             }
             _ => {}
         }

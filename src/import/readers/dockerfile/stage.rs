@@ -112,10 +112,10 @@ impl<'a> Builder<'a> {
             Instruction::Env(env) => self.set_env(&env.arguments)?,
             Instruction::Run(run) if self.tracks_files => self.run_command(run, loader)?,
             Instruction::Copy(copy) if self.tracks_files => {
-                self.copy(&copy.options, &copy.src, &copy.dest, loader)?
+                self.copy(&copy.options, &copy.src, &copy.dest, loader)?;
             }
             Instruction::Add(add) if self.tracks_files => {
-                self.copy(&add.options, &add.src, &add.dest, loader)?
+                self.copy(&add.options, &add.src, &add.dest, loader)?;
             }
             Instruction::Workdir(dir) => {
                 self.stage.container.working_dir = Some(self.absolute(&self.word(&dir.arguments)?, loader)?);
