@@ -29,18 +29,19 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if !runtime.is_container() || is_mounted || has_other_finding || !config.persists()? {
         return None;
     }
-    let dir = dir.display();
-    let diagnostic =
-        if let Some(volume) = runtime.mounts.iter().find(|mount| is_for_data(mount, runtime, &config)) {
-            let title =
-                format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
-            Diagnostic::new(RULE, volume.span, title)
-                .help(format!("copy the data into the volume, then mount that at {dir}"))
-        } else {
-            let title = format!("{server} saves its data in {dir}, where no volume is mounted");
-            Diagnostic::new(RULE, requested_persistence(server, &config)?, title)
-                .help(format!("copy the data into a volume, then mount that at {dir}"))
-        };
+    // Nothing can be mounted at the root, so there the server has to move instead.
+    let (is_root, dir) = (dir.parent().is_none(), dir.display());
+    let volume = runtime.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
+    let (diagnostic, target) = if let Some(volume) = volume {
+        let title =
+            format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
+        (Diagnostic::new(RULE, volume.span, title), "the volume")
+    } else {
+        let title = format!("{server} saves its data in {dir}, where no volume is mounted");
+        (Diagnostic::new(RULE, requested_persistence(server, &config)?, title), "a volume")
+    };
+    let next_step = if is_root { "set `dir` to its path".to_owned() } else { format!("mount that at {dir}") };
+    let diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));
     Some(diagnostic.note(match runtime.platform {
         Platform::Kubernetes => "it starts empty after every restart",
         _ => "it starts empty after `docker compose down`",

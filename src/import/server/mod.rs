@@ -43,7 +43,7 @@ pub struct ExistingServer {
     pub has_modules: bool,
     /// `None` for a configuration file alone.
     pub runtime: Option<Runtime>,
-    /// Its files and command-line options. Each source is a [mapped one](crate::diagnostic::Sources::add_mapped).
+    /// Its files and command-line options. Each source is mapped text, not a file.
     pub docs: Vec<(SourceId, ConfDoc)>,
     /// (Index in `docs`, line) of every directive, in the order in which the server reads them.
     pub(super) order: Vec<(usize, usize)>,

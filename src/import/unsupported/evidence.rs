@@ -1,5 +1,6 @@
 //! Finds the line that shows that a file defines a server, without parsing the file.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{UnsupportedFormat, is_chart_metadata};
@@ -107,10 +108,17 @@ fn templated_image<'t>(path: &Path, text: &'t str) -> Option<&'t str> {
 fn docker_run(script: &str) -> Option<&str> {
     let lines: Vec<&str> = code_lines(script).collect();
     let mut commands = lines.split_inclusive(|line| !line.ends_with('\\'));
-    commands.find(|lines| runs_server(lines)).map(|lines| lines[0])
+    let assignments = lines.iter().filter_map(|line| line.split_once('='));
+    let image_variables =
+        assignments.filter(|(_, value)| is_server_image(value.rsplit(":-").next().unwrap_or(value)));
+    let image_variables = image_variables.filter_map(|(name, _)| name.split_whitespace().last()).collect();
+    let names_binary =
+        script.split_whitespace().any(|word| server_binary(word.trim_matches(['"', '\''])).is_some());
+    commands.find(|lines| runs_server(lines, &image_variables, names_binary)).map(|lines| lines[0])
 }
 
-fn runs_server(command: &[&str]) -> bool {
+/// A shell in the container counts if the script also has the name of a server binary.
+fn runs_server(command: &[&str], image_variables: &BTreeSet<&str>, names_binary: bool) -> bool {
     let mut words = command.iter().flat_map(|line| line.trim_end_matches('\\').split_whitespace());
     let program = words.find(|word| ["docker", "podman", "echo", "printf"].contains(word));
     if !matches!(program, Some("docker" | "podman")) || words.next() != Some("run") {
@@ -122,9 +130,14 @@ fn runs_server(command: &[&str]) -> bool {
             Some(_) if word.contains(['=', ':']) || DOCKER_SWITCHES.contains(&word) => {}
             Some(_) => _ = words.next(),
             None => {
-                let is_other_program =
-                    |word: &str| word.starts_with(char::is_alphabetic) && server_binary(word).is_none();
-                return is_server_image(word) && !words.next().is_some_and(is_other_program);
+                let is_other_program = |word: &str| {
+                    word.starts_with(char::is_alphabetic)
+                        && server_binary(word).is_none()
+                        && !(names_binary && matches!(word, "sh" | "bash"))
+                };
+                let is_server = is_server_image(word)
+                    || image_variables.contains(word.trim_matches(['"', '$', '{', '}']));
+                return is_server && !words.next().is_some_and(is_other_program);
             }
         }
     }

@@ -136,7 +136,10 @@ fn projects(dir: &Group) -> Vec<Group> {
 /// Puts an override such as `ci/compose.yaml` on top of the nearest default file in a directory above it.
 fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -> Group {
     let base = project.name().ancestors().skip(2).find_map(|dir| defaults.get(dir).copied());
-    if let Some(base) = base.filter(|base| is_compose_override(&project.inputs[0].text, &base.text)) {
+    let completes = |base: &InputText| {
+        project.inputs.last().is_some_and(|top| is_compose_override(&top.text, &base.text))
+    };
+    if let Some(base) = base.filter(|base| completes(base) && !project.inputs.iter().any(completes)) {
         project.inputs.insert(0, base.clone());
     }
     project

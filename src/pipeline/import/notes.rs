@@ -6,7 +6,7 @@ use std::fmt;
 use super::lines::{LineOutcome, LineReport};
 use super::rendered::Rendered;
 use crate::diagnostic::{Level, Redaction, Sources, Span, builtin};
-use crate::import::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
+use crate::import::{ConfigKind, ImportedInstance, ImportedSecrets, Stack, UnknownScope};
 use crate::model::runtime::NetworkMode;
 use crate::model::{AnyNode, Setting};
 use crate::pipeline::Compiled;
@@ -75,7 +75,11 @@ pub(super) fn from_readers(stack: &Stack, secret_spans: &[Span]) -> Vec<Note> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
     let redaction = Redaction::new(sources, secret_spans);
     for unknown in stack.servers.iter().flat_map(|server| &server.unknowns) {
-        let message = format!("the spec may be incomplete: {}", redaction.redact_message(&unknown.reason));
+        let effect = match unknown.scope {
+            UnknownScope::AnySetting | UnknownScope::AnyLine => "lack settings, users and passwords",
+            _ => "be incomplete",
+        };
+        let message = format!("the spec may {effect}: {}", redaction.redact_message(&unknown.reason));
         notes.push(Note::at(Severity::Unknown, sources, unknown.span, &message));
     }
     for diagnostic in stack.diagnostics.iter() {

@@ -81,6 +81,7 @@ fn a_server_is_listed_however_it_is_declared() {
         ("pod.json", pod, Some("full")),
         ("compose.yaml.example", COMPOSE, Some("full")),
         ("a.sh", "sudo docker run -d --name a \\\n  -p 1:1 redis:7 --hz 5\n", Some("none")),
+        ("a.sh", "IMAGE=redis:7\ndocker run $IMAGE sh -c '\nredis-server'\n", Some("none")),
         ("a.sh", "docker run --link redis app\ndocker run redis redis-cli\necho docker run redis\n", None),
         ("compose.yaml", "services:\n  redis:\n    image: {{ a }}\n", Some("none")),
         ("compose.yaml", "services:\n  a:\n    image: redis\n    command: --hz {{ a }}\n", Some("none")),

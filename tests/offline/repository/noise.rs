@@ -5,7 +5,8 @@ use super::Repository;
 #[test]
 fn fragments_are_checked_but_are_not_servers() {
     let repository = Repository::new(&[
-        ("ci/compose.yaml", "services:\n  redis:\n    ports: ['6379:6379']\n"),
+        ("ci/db.yaml", "services:\n  db:\n    image: postgres\n"),
+        ("ci/ports.yaml", "services:\n  db:\n    ports: ['1:1']\n  redis:\n    ports: ['6379:6379']\n"),
         ("compose.yaml", "services:\n  redis:\n    image: redis:7.4\n"),
         ("conf.d/open.conf", "bind 0.0.0.0\nprotected-mode yes\n"),
         ("redis/io.conf", "io-threads-do-reads no\n"),
@@ -15,7 +16,7 @@ fn fragments_are_checked_but_are_not_servers() {
         ("users.acl", "user app on >a ~* +@read\nuser default off\n"),
     ]);
     assert_eq!(repository.column("", "servers", "file"), ["compose.yaml"]);
-    assert_eq!(repository.column("", "findings", "file"), ["ci/compose.yaml", "redis/memory.conf"]);
+    assert_eq!(repository.column("", "findings", "file"), ["ci/ports.yaml", "redis/memory.conf"]);
 }
 
 #[test]
