@@ -37,7 +37,7 @@ pub struct ExistingServer {
     pub engine: Option<Engine>,
     /// With the span of the image tag.
     pub release: Option<Spanned<Release>>,
-    /// Whether a search found its file, so that nobody says that it is meant for a current release.
+    /// Whether a directory walk found its file, which may then be meant for an old release.
     pub may_be_outdated: bool,
     /// Whether its image loads modules.
     pub has_modules: bool,
