@@ -79,6 +79,11 @@ pub struct Runtime {
 }
 
 impl Runtime {
+    /// A pod that is declared somewhere else.
+    pub(crate) fn managed() -> Self {
+        Runtime { platform: Platform::Kubernetes, is_managed: true, ..Runtime::default() }
+    }
+
     pub(crate) fn is_container(&self) -> bool {
         self.platform != Platform::Systemd
     }

@@ -1,4 +1,4 @@
-//! Prints the findings of a repository so that a warning in many files does not bury the others.
+//! Prints the findings of a repository so that a warning about many servers does not bury the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -6,9 +6,9 @@ use std::fmt::Write as _;
 use super::PrintOptions;
 use super::human::DiagnosticPrinter;
 use super::json::CheckReport;
-use crate::diagnostic::{Level, builtin};
+use crate::diagnostic::{Diagnostic, Level, builtin};
 
-/// A rule's warnings in further files get one line each.
+/// A rule's warnings in further files get one line each, as does the same warning about another server in a file.
 const MAX_FILES_IN_FULL: usize = 3;
 
 pub(crate) fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
@@ -17,18 +17,24 @@ pub(crate) fn render_findings(reports: &[CheckReport<'_>], color: bool) -> Strin
     let mut repeats: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for report in reports.iter().filter(|report| !report.diagnostics.is_empty()) {
         let printer = DiagnosticPrinter::new(report.sources, &PrintOptions { color, redact: report.redact });
+        let mut in_full: Vec<(&str, &Diagnostic)> = Vec::new();
         for diagnostic in report.diagnostics.iter() {
             if let Some(span) = diagnostic.span().filter(|_| diagnostic.level != Level::Error) {
                 let (rule, location) = (diagnostic.rule.name, report.sources.locate(span));
                 // Each chart and kustomization has its own command to run.
                 let help = diagnostic.help.first().filter(|_| diagnostic.rule == builtin::PARTLY_CHECKED);
                 let files = files_in_full.entry((rule, help.map(|help| &help.text))).or_default();
-                if files.len() == MAX_FILES_IN_FULL && !files.contains(location.file) {
+                let is_repeat = in_full.iter().any(|(file, first)| {
+                    (*file, first.rule, &first.help) == (location.file, diagnostic.rule, &diagnostic.help)
+                        && first.server != diagnostic.server
+                });
+                if is_repeat || files.len() == MAX_FILES_IN_FULL && !files.contains(location.file) {
                     let line = printer.sanitize_line(&format!("{location}: {}", diagnostic.title));
                     repeats.entry(rule).or_default().push(line);
                     continue;
                 }
                 files.insert(location.file);
+                in_full.push((location.file, diagnostic));
             }
             let _ = writeln!(out, "{}\n", printer.message(diagnostic));
         }

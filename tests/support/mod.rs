@@ -15,6 +15,7 @@ pub(crate) mod corpus;
 pub(crate) mod failover;
 pub(crate) mod files;
 pub(crate) mod fleet;
+pub(crate) mod hosts;
 pub(crate) mod interrupt;
 pub(crate) mod launch;
 pub(crate) mod local_fleet;

@@ -4,8 +4,8 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::runtime::Runtime;
 use crate::model::{Model, NodeGroup};
-use crate::servers::catalog::Target;
 use crate::servers::catalog::vulnerability::{Vulnerability, known_vulnerabilities};
+use crate::servers::catalog::{Release, Target};
 
 rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -36,9 +36,23 @@ fn check_version(
     if !is_image && target.versions.first != target.versions.last {
         return None;
     }
-    let (engine, release) = (target.engine, target.versions.last);
+    check_release(
+        Release { engine: target.engine, versions: target.versions },
+        version_span,
+        is_image,
+        is_set,
+    )
+}
+
+pub(crate) fn check_release(
+    pinned: Release,
+    version_span: Span,
+    is_image: bool,
+    is_set: impl Fn(&str) -> bool,
+) -> Option<Diagnostic> {
+    let (engine, release) = (pinned.engine, pinned.versions.last);
     let exposure = known_vulnerabilities(engine, release, is_set)?;
-    let title = format!("{} {} has serious known vulnerabilities", engine.title(), target.versions);
+    let title = format!("{pinned} has serious known vulnerabilities");
     let mut diagnostic =
         Diagnostic::new(RULE, version_span, title).help(exposure.upgrade_advice(engine, release));
     if is_image {

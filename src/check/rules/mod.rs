@@ -3,7 +3,7 @@
 mod cache_refuses_writes;
 mod client_limit_above_maxmemory;
 mod client_name_clash;
-mod clients_locked_out;
+pub(crate) mod clients_locked_out;
 mod colliding_keys;
 mod contradictory_settings;
 mod coverage_without_replicas;

@@ -230,7 +230,9 @@ impl Container {
         let runs_services = |unknown: &Unknown| {
             SERVICE_MANAGERS.iter().any(|name| loader.sources.slice(unknown.span).contains(name))
         };
+        let named = self.own_args().find_map(|arg| Some(server_binary(arg)?.0));
         let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
+        let supervised = supervised.or(named.filter(|_| self.is_built));
         let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {
             Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
             Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
@@ -274,6 +276,7 @@ impl Container {
 }
 
 fn unused_variables(env: &Environment) -> Vec<Spanned<String>> {
-    let unused = env.variables.iter().filter(|(_, variable)| !variable.is_used && !variable.value.is_empty());
+    let unused =
+        env.variables.iter().filter(|(_, variable)| !variable.is_used && !variable.value.trim().is_empty());
     unused.filter_map(|(name, variable)| Some(Spanned::new(name.clone(), variable.declared_at?))).collect()
 }

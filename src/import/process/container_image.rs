@@ -3,8 +3,10 @@
 use super::Container;
 use crate::diagnostic::{MappedText, Span, Spanned};
 use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
-use crate::servers::catalog::image::{Image, ImageReference, Product};
+use crate::servers::catalog::image::{Image, ImageReference, Product, is_tool_name};
 use crate::servers::catalog::{Engine, Release};
+
+const DEFAULT_PORTS: [u16; 3] = [6379, 26379, 11211];
 
 pub(super) struct ContainerImage<'a> {
     container: &'a Container,
@@ -27,12 +29,14 @@ impl<'a> ContainerImage<'a> {
             facts.map(|facts| Product::Engine(facts.engine)).or_else(|| Product::from_name(reference.name));
         let release = match named {
             Some(Product::Engine(engine)) => facts
-                .map_or_else(|| reference.supported_versions(engine), |facts| reference.versions(facts))
+                .map_or_else(|| reference.custom_versions(engine), |facts| reference.versions(facts))
                 .map(|versions| Release { engine, versions }),
             _ => None,
         };
         let is_opaque = container.is_built || reference.name.is_empty() || reference.name.starts_with('$');
-        let product = named.or_else(|| Product::from_name(&container.name).filter(|_| is_opaque));
+        let has_server_port = container.runtime.ports.iter().any(|port| DEFAULT_PORTS.contains(&port.target));
+        let may_be_server = is_opaque || has_server_port && !is_tool_name(reference.name);
+        let product = named.or_else(|| Product::from_name(&container.name).filter(|_| may_be_server));
         ContainerImage { container, reference, span: container.image.span(), facts, product, release }
     }
 

@@ -38,6 +38,8 @@ pub(super) struct Environment {
     variables: BTreeMap<String, Variable>,
     /// An `env_file` or `envFrom` that could not be read. Any variable that looks unset may be set there.
     pub unread_source: Option<Span>,
+    /// Set for an image alone. Whoever runs it must provide the variables that its scripts use without a default.
+    pub is_incomplete: bool,
 }
 
 #[derive(Debug, Clone)]

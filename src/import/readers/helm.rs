@@ -12,7 +12,7 @@ use crate::import::process::shell::split_words;
 use crate::import::process::{Container, FileEntry};
 use crate::import::yaml::Yaml;
 use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
-use crate::model::runtime::{Platform, Runtime};
+use crate::model::runtime::Runtime;
 use crate::servers::catalog::Engine;
 
 /// Blocks for every server of a chart.
@@ -208,8 +208,8 @@ impl Chart<'_> {
             name: role
                 .map_or_else(|| name.clone(), |role| name.with_text(format!("{}/{role}", name.as_str()))),
             image: self.image(),
-            entrypoint: Some(program.into_iter().chain(flags).collect()),
-            runtime: Runtime { platform: Platform::Kubernetes, is_managed: true, ..Runtime::default() },
+            entrypoint: Some(program.into_iter().chain(self.login_flags()).chain(flags).collect()),
+            runtime: Runtime::managed(),
             unknowns: vec![unknown],
             ..Container::default()
         };
@@ -217,6 +217,23 @@ impl Chart<'_> {
             std::iter::once(name.with_text("")).chain(sections.flat_map(blocks).map(without_template_lines));
         container.files.insert(Path::new(CONFIG_PATH), FileEntry::File(config.collect()), name.span());
         container
+    }
+
+    /// What `auth` adds in Bitnami's charts. They generate a password if there is none.
+    fn login_flags(&self) -> Vec<MappedText> {
+        let auth = &self.values["auth"];
+        let given = |key: &str| auth[key].text().filter(|text| !text.is_empty());
+        let is_enabled = auth["enabled"].is_true() || given("password").or(given("existingSecret")).is_some();
+        if !is_enabled || is_disabled(auth) || self.engine == Engine::Memcached || !auth["aclUsers"].is_null()
+        {
+            return Vec::new();
+        }
+        let variable = format!("{}_PASSWORD", self.engine.name().to_ascii_uppercase());
+        let password = given("password").filter(|_| given("existingSecret").is_none()).map(mark_placeholders);
+        vec![
+            MappedText::derived("--requirepass", auth.span),
+            password.unwrap_or_else(|| MappedText::unknown(&variable, auth.span)),
+        ]
     }
 
     fn image(&self) -> MappedText {

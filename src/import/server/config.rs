@@ -226,7 +226,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         let (unknown, known): (Vec<_>, Vec<_>) =
             text.split_inclusive('\n').map(|line| text.slice_ref(line)).partition(starts_unknown);
         if let Some(line) = unknown.first() {
-            self.add_unknown(line.slice_ref(line.trim()).span(), "this line is filled in later");
+            self.add_unknown(line.slice_ref(line.trim()).span(), "cannot tell which settings this adds");
         }
         std::iter::once(text.slice(0..0)).chain(known.into_iter().map(replace_unknown_hashes)).collect()
     }

@@ -120,7 +120,12 @@ fn docker_run(script: &str) -> Option<&str> {
 /// A shell in the container counts if the script also has the name of a server binary.
 fn runs_server(command: &[&str], image_variables: &BTreeSet<&str>, names_binary: bool) -> bool {
     let mut words = command.iter().flat_map(|line| line.trim_end_matches('\\').split_whitespace());
-    let program = words.find(|word| ["docker", "podman", "echo", "printf"].contains(word));
+    // Make has prefixes for silent and optional commands.
+    let program = words.find_map(|word| {
+        ["docker", "podman", "echo", "printf"]
+            .into_iter()
+            .find(|name| *name == word.trim_start_matches(['@', '-']))
+    });
     if !matches!(program, Some("docker" | "podman")) || words.next() != Some("run") {
         return false;
     }

@@ -19,7 +19,7 @@ pub(crate) enum UnsupportedFormat {
     Jinja,
     #[strum(to_string = "templates")]
     Template,
-    #[strum(to_string = "shell scripts on their own")]
+    #[strum(to_string = "scripts that no container or unit runs")]
     Shell,
     #[strum(to_string = "Helmfile releases")]
     Helmfile,
@@ -44,8 +44,10 @@ impl UnsupportedFormat {
             "hcl" if file_name(path).ends_with(".nomad.hcl") => Self::Nomad,
             "container" => Self::Quadlet,
             "j2" | "jinja" | "jinja2" => Self::Jinja,
+            "tpl" if templates_dir(path).is_some() && file_name(path).starts_with('_') => Self::Chart,
             "erb" | "epp" | "tpl" | "tmpl" | "template" | "gotmpl" | "ctmpl" | "tftpl" => Self::Template,
-            "sh" | "bash" => Self::Shell,
+            "sh" | "bash" | "mk" => Self::Shell,
+            "" if ["makefile", "gnumakefile", "justfile"].contains(&&*file_name(path)) => Self::Shell,
             _ => return None,
         })
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::server::{ServerCheck, ServerResult};
+use crate::check::rules::exposed_version;
 use crate::diagnostic::{Diagnostic, Level, Sources, builtin};
 use crate::import::{ConfigKind, ExistingServer, Unknown, UnknownScope};
 use crate::servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
@@ -137,7 +138,15 @@ impl ServerCheck<'_> {
                 let mut result = self.run(choice);
                 let reason = format!("cachewright does not know {}, and checked it as {release}", tag.value);
                 let unknown = Unknown::new(UnknownScope::Version, tag.span, reason);
-                result.unknowns.push(unknown.help("upgrade to a version that still gets security fixes"));
+                result.unknowns.push(unknown);
+                if self.server.kind != ConfigKind::Sentinel {
+                    result.diagnostics.extend(exposed_version::check_release(
+                        tag.value,
+                        tag.span,
+                        true,
+                        |_| false,
+                    ));
+                }
                 result.choice.release = tag.value;
                 result
             }

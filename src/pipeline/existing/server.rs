@@ -6,7 +6,8 @@ use super::CheckedServer;
 use super::lower::Lowered;
 use super::release::{Certainty, ReleaseChoice, unsupported_error};
 use crate::check::rules::{
-    exposed_version, ignored_requirepass, mute_subscriber, open_user, undone_rule, unreachable_bind,
+    clients_locked_out, exposed_version, ignored_requirepass, mute_subscriber, open_user, undone_rule,
+    unreachable_bind,
 };
 use crate::check::{apply_lints, check_where};
 use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, Owner, Rule, Sources, Span, builtin};
@@ -131,6 +132,9 @@ impl<'s> ServerCheck<'s> {
             self.server.declares_default_user() && !self.is_unknown("user")
         } else if diagnostic.rule == exposed_version::RULE {
             certainty != Certainty::Substitute
+        } else if diagnostic.rule == clients_locked_out::RULE {
+            // The file may be meant for an old release or a container, where the default does not lock anyone out.
+            !self.server.may_be_outdated || self.server.last_line(&["protected-mode"]).is_some()
         } else if diagnostic.rule == builtin::IGNORED_DIRECTIVE {
             (certainty == Certainty::Stated
                 || certainty == Certainty::Assumed && !self.is_everything_unknown())

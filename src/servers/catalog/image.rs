@@ -23,6 +23,7 @@ struct NameWords {
     forks: BTreeMap<String, String>,
     roles: Vec<String>,
     tools: Vec<String>,
+    variants: Vec<String>,
     mirrors: Vec<String>,
     rolling_tags: Vec<String>,
 }
@@ -190,8 +191,15 @@ impl<'a> ImageReference<'a> {
         Some(if image.has_own_patch_numbers { minor } else { versions })
     }
 
+    /// The versions in the tag of an unknown image. One that is named after its use, such as `acme/redis-cache`, is
+    /// often tagged with the version of the product that it belongs to.
+    pub(crate) fn custom_versions(self, engine: Engine) -> Option<VersionRange> {
+        let is_plain = |word| word == engine.name() || contains(&CATALOG.words.variants, word);
+        self.supported_versions(engine).filter(|_| words(self.name).all(is_plain))
+    }
+
     /// The tag of any image, if it is a supported version of the engine.
-    pub(crate) fn supported_versions(self, engine: Engine) -> Option<VersionRange> {
+    fn supported_versions(self, engine: Engine) -> Option<VersionRange> {
         let versions = parse_tag(self.tag.trim_start_matches('v'), engine)?;
         supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first)).then_some(versions)
     }

@@ -10,10 +10,11 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use crate::support::files::{repo_path, tree, write};
+use crate::support::hosts::TestHosts;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tls::Certificates;
 use crate::support::tools::{run_successfully, tool_path};
-use crate::support::wait::{TIMEOUT, try_until};
+use crate::support::wait::{TIMEOUT, try_until, until};
 
 /// Most of the time is spent waiting for the engine.
 const PARALLEL_CASES: usize = 6;
@@ -113,4 +114,38 @@ fn only_faulty_cases_show_their_symptom_as_root() {
             scope.spawn(move || share.for_each(confirm));
         }
     });
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --hosts"]
+fn only_faulty_units_fail_under_systemd_as_root() {
+    let hosts = TestHosts::start(1);
+    let host = &hosts.hosts[0];
+    let binary = Servers::get(Engine::Redis, "7.0").binary.canonicalize().unwrap();
+    host.run(&format!(
+        "ln -s {} /usr/bin/redis-server; install -d -o redis /var/lib/redis",
+        binary.display()
+    ));
+    host.write("/etc/systemd/system/redis.service.d/test.conf", "[Service]\nTimeoutStartSec=5");
+    let start = |case: &Path| {
+        for (name, dir) in [("redis.service", "/etc/systemd/system"), ("redis.conf", "/etc")] {
+            host.write(
+                &format!("{dir}/{name}"),
+                &std::fs::read_to_string(case.join(name)).unwrap_or_default(),
+            );
+        }
+        host.run("systemctl daemon-reload; systemctl restart redis || true");
+    };
+    for (name, symptom) in [
+        ("notify-unit-unsupervised", "Result=timeout"),
+        ("forking-unit-in-foreground", "Result=timeout"),
+        ("simple-unit-in-background", "ActiveState=inactive"),
+    ] {
+        let case = repo_path("tests/data/cases").join(name);
+        start(&case);
+        until(name, || host.run("systemctl show redis").contains(symptom));
+        start(&case.join("fixed"));
+        host.run("bash -c 'until : </dev/tcp/127.0.0.1/6379; do systemctl is-active redis || exit 1; done'");
+        host.run("systemctl is-active redis; systemctl stop redis");
+    }
 }

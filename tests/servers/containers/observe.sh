@@ -25,3 +25,11 @@ from_host() (
     exec 3<> "/dev/tcp/127.0.0.1/${address##*:}" && printf '%s\r\n' "$1" >&3 && read -r -t 10 reply <&3
     echo "${reply:-no reply}"
 )
+
+# Writes 100 MB through the published port, and waits until the server has read them.
+fill_memcached() (
+    address=$(docker port "$(store)")
+    exec 3<> "/dev/tcp/127.0.0.1/${address##*:}" || exit
+    for key in $(seq 200); do printf 'set key%s 0 0 500000 noreply\r\n%500000s\r\n' "$key" ''; done >&3
+    printf 'version\r\n' >&3 && read -r -t 10 _ <&3
+)

@@ -144,7 +144,12 @@ impl Interpreter<'_, '_> {
             let empty = to_pieces(vec![name.with_text("")], is_quoted);
             empty.into_iter().chain(shell.pieces(operand).into_iter().map(split)).collect()
         };
+        let is_provided_later = values.is_empty()
+            && self.initial_env.is_incomplete
+            && name.starts_with(|c: char| c.is_ascii_uppercase())
+            && !self.state.scope.variables.contains_key(name.as_str());
         match (operator, is_set) {
+            ("" | "?" | ":?", _) if is_provided_later => values = vec![self.any_value(name)],
             ("" | "?" | ":?", _) | ("-" | ":-" | "=" | ":=", Some(true)) | ("+" | ":+", Some(false)) => {}
             ("-" | ":-", Some(false)) | ("+" | ":+", Some(true)) => return as_operand(self),
             ("=" | ":=", Some(false)) => {

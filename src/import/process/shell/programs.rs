@@ -31,7 +31,7 @@ impl Interpreter<'_, '_> {
         if let Ok(script) = &script
             && let Some(dialect) = interpreter_of(script, (self.is_target)(program))
         {
-            return self.nested(|shell| shell.run_script(dialect, script, args, true));
+            return self.nested(|shell| shell.run_script_file(dialect, script, args));
         }
         match (name, &strs(rest)[..], wrapper) {
             (_, ["--version" | "--help"], _) | ("command", ["-v" | "-V", ..], _) => {
@@ -109,6 +109,18 @@ impl Interpreter<'_, '_> {
             ([], Some(_)) => self.unknown_script("this script is only known at run time"),
             ([], None) => Some(true),
         }
+    }
+
+    /// Many entrypoints run themselves again as another user, under a condition that only holds the first time.
+    fn run_script_file(&mut self, dialect: &str, script: &MappedText, args: &[MappedText]) -> Status {
+        if self.running_scripts.iter().filter(|span| **span == script.span()).count() == 2 {
+            self.state.is_reachable = false;
+            return None;
+        }
+        self.running_scripts.push(script.span());
+        let status = self.run_script(dialect, script, args, true);
+        self.running_scripts.pop();
+        status
     }
 
     /// `args` starts with `$0`. `stays` is whether the shell also waits for its last command.

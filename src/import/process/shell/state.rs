@@ -101,6 +101,8 @@ pub(super) struct Interpreter<'a, 'files> {
     pub jumps: Vec<(Jump, State)>,
     /// What to restore when local variables go out of scope.
     pub shadowed: Vec<(Rc<str>, Binding)>,
+    /// The files that are being executed, the outermost first.
+    pub running_scripts: Vec<Span>,
     pub stdin: Option<Content>,
     pub stdout: Option<PathBuf>,
     pub stderr: Option<PathBuf>,
@@ -132,6 +134,7 @@ impl<'a, 'files> Interpreter<'a, 'files> {
             notes: Notes::default(),
             jumps: Vec::new(),
             shadowed: Vec::new(),
+            running_scripts: Vec::new(),
             stdin: None,
             stdout: None,
             stderr: None,

@@ -4,7 +4,7 @@ use crate::diagnostic::MappedText;
 use crate::import::readers::variables::{Budget, LimitExceeded, Variables};
 
 /// Names under which projects commit a template for `.env`.
-pub(super) const EXAMPLE_FILES: [&str; 15] = [
+pub(super) const EXAMPLE_FILES: [&str; 16] = [
     ".env.example",
     ".env.sample",
     ".env.template",
@@ -15,6 +15,7 @@ pub(super) const EXAMPLE_FILES: [&str; 15] = [
     ".env.production.example",
     ".env-example",
     ".env-sample",
+    "env-example",
     "env.example",
     "env.sample",
     "example.env",

@@ -105,7 +105,8 @@ fn parse_ports(entry: &Yaml) -> Option<impl Iterator<Item = PublishedPort>> {
     };
     let [target, published, address, protocol] = fields.map(Option::unwrap_or_default);
     // In `${BIND}:6379`, the variable may have an address as well.
-    let may_hide_address = published.contains('$') && !published.to_ascii_uppercase().contains("PORT");
+    let may_hide_address =
+        published.split('$').skip(1).any(|name| !name.to_ascii_uppercase().contains("PORT"));
     let scope = if address.is_empty() && may_hide_address { PortScope::Unknown } else { scope(address) };
     let targets = parse_range(target)?;
     let mut published =

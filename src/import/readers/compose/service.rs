@@ -92,7 +92,14 @@ impl Service {
             build["dockerfile"].as_str().or(self.definition["dockerfile"].as_str()).unwrap_or("Dockerfile");
         let dockerfile = match build["dockerfile_inline"].text() {
             Some(text) => text.clone(),
-            None => loader.load(&context.join(name), FileKind::Manifest, build.span)?.text,
+            None => {
+                let mut load = |name| loader.load(&context.join(name), FileKind::Manifest, build.span);
+                match load(name) {
+                    // BuildKit also tries the default name in lower case.
+                    Err(ReadError::NotFound) if name == "Dockerfile" => load("dockerfile")?.text,
+                    file => file?.text,
+                }
+            }
         };
         // An argument without a value keeps the Dockerfile's default.
         let args = build["args"].entries().iter().filter_map(|(name, value)| {

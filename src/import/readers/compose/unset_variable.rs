@@ -32,7 +32,11 @@ pub(super) fn check(
         .slice(span)
         .strip_prefix('$')
         .is_some_and(|rest| rest.trim_matches(['{', '}']) == name);
-    if !is_plain || service.variables.values.contains_key(name) || is_provided(name, span, project, loader)? {
+    if !is_plain
+        || service.variables.values.contains_key(name)
+        || needs_launcher(service)
+        || is_provided(name, span, project, loader)?
+    {
         return Ok(());
     }
     let effect = if is_quoted { "the server runs without a password" } else { "the server does not start" };
@@ -57,6 +61,12 @@ fn password(command: &Yaml) -> Option<(MappedText, bool)> {
     let value = item.slice_ref(word.trim_matches(['"', '\'', '\\']));
     let is_quoted = word.len() == item.len() || !word.starts_with('$');
     value.known().is_none().then_some((value, is_quoted))
+}
+
+/// Whether Compose fails on the service unless something sets variables, as an installer does.
+fn needs_launcher(service: &Service) -> bool {
+    let volumes = service.definition["volumes"].items().iter().map(|volume| volume.shorthand_for("source"));
+    volumes.chain([&service.definition["image"]]).filter_map(Yaml::text).any(|text| text.known().is_none())
 }
 
 fn is_provided(

@@ -26,6 +26,9 @@ impl Destination {
         contexts: &[PathBuf],
         loader: &Loader<'_>,
     ) -> Entries {
+        if source.contains("://") {
+            return self.unknown(source, "it is downloaded when the image is built");
+        }
         let mut paths =
             contexts.iter().map(|context| normalize(&context.join(source.trim_start_matches('/'))));
         let found = paths.find_map(|path| {

@@ -30,6 +30,7 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
             Ok(mut container) => {
                 container.name = build.name.located_at(container.image.span());
                 container.runtime.platform = Platform::Image;
+                container.env.is_incomplete = true;
                 servers.extend(container.servers(loader));
             }
             Err(limit) => loader.diagnostics.push(limit.into()),

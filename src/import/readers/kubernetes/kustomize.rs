@@ -16,6 +16,37 @@ use crate::model::runtime::Workload;
 
 const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
+/// Fields that no rule depends on, and those that only say what a patch applies to.
+const HARMLESS_FIELDS: [&str; 27] = [
+    "affinity",
+    "allowPrivilegeEscalation",
+    "annotations",
+    "apiVersion",
+    "automountServiceAccountToken",
+    "capabilities",
+    "fsGroup",
+    "fsGroupChangePolicy",
+    "imagePullPolicy",
+    "imagePullSecrets",
+    "kind",
+    "labels",
+    "name",
+    "namespace",
+    "nodeSelector",
+    "priorityClassName",
+    "requests",
+    "runAsGroup",
+    "runAsNonRoot",
+    "runAsUser",
+    "seccompProfile",
+    "serviceAccountName",
+    "storageClassName",
+    "strategy",
+    "tolerations",
+    "topologySpreadConstraints",
+    "updateStrategy",
+];
+
 #[derive(Default)]
 pub(super) struct Kustomization {
     dir: PathBuf,
@@ -82,11 +113,11 @@ impl Kustomization {
                 span: entry.span,
                 is_reported: Cell::new(false),
             };
+            let documents = Yaml::parse(&MappedText::derived(text, entry.span)).unwrap_or_default();
+            let mut changes = documents.iter().filter(|yaml| yaml["$patch"].is_null() && !is_harmless(yaml));
             if entry["target"].is_null() {
-                let documents = Yaml::parse(&MappedText::derived(text, entry.span)).unwrap_or_default();
-                let changes = documents.iter().filter(|yaml| !yaml.is_null() && yaml["$patch"].is_null());
                 self.patches.extend(changes.map(|yaml| patch(&yaml["kind"], &yaml["metadata"]["name"])));
-            } else {
+            } else if documents.is_empty() || changes.next().is_some() {
                 self.patches.push(patch(&entry["target"]["kind"], &entry["target"]["name"]));
             }
         }
@@ -189,4 +220,19 @@ impl Kustomization {
             if dir.is_empty() { "." } else { dir }
         )
     }
+}
+
+/// Whether a strategic merge patch or a list of JSON Patch operations only sets harmless fields.
+fn is_harmless(patch: &Yaml) -> bool {
+    if let Some(path) = patch["path"].as_str().filter(|_| !patch["op"].is_null()) {
+        let is_added = patch["op"].as_str() == Some("add") && !patch["value"].entries().is_empty();
+        return path.split('/').any(|field| field != "name" && HARMLESS_FIELDS.contains(&field))
+            || is_added && is_harmless(&patch["value"]);
+    }
+    patch.text().is_none()
+        && patch.items().iter().all(is_harmless)
+        && patch.entries().iter().all(|(field, value)| {
+            // Null deletes a field.
+            HARMLESS_FIELDS.contains(&field.as_str()) || !value.is_null() && is_harmless(value)
+        })
 }

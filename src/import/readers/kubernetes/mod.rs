@@ -24,6 +24,7 @@ use crate::import::format::mentions_server;
 use crate::import::loader::InputFile;
 use crate::import::process::{FileEntry, Process};
 use crate::import::{ConfigKind, ExistingServer, Loader};
+use crate::model::runtime::Runtime;
 
 /// Reads the manifests of one directory.
 pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
@@ -66,6 +67,8 @@ fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>)
         let mut server = ExistingServer::new(kind, &name);
         let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
         server.add_config(text, syntax, &Process::default(), loader);
+        server.runtime =
+            Some(Runtime::managed()).filter(|_| kind != ConfigKind::Acl && server.lines().next().is_some());
         Some(server)
     };
     let servers = map.data.iter().filter(|_| !map.is_used.get()).filter_map(server);

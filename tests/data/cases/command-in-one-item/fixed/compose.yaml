@@ -1,0 +1,4 @@
+services:
+  store:
+    image: redis:7.4
+    command: ["redis-server", "--hz", "20"]

@@ -1,0 +1,5 @@
+services:
+  store:
+    image: redis:7.4
+    command: redis-server /etc/redis/redis.conf
+    volumes: ["./redis.conf:/etc/redis.conf"]

@@ -1,0 +1,2 @@
+cache:
+	@docker run -d redis:7

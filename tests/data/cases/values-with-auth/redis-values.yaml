@@ -1,0 +1,3 @@
+architecture: standalone
+auth:
+  password: example-only-pass

@@ -1,0 +1,113 @@
+//! Test hosts: Docker containers that run Debian with systemd and sshd, on a network without a route to the outside.
+//! They see the test servers at the same path as the tests.
+
+use std::io::Write as _;
+use std::process::{Command, Output, Stdio};
+
+use super::files::{repo_path, sha256};
+use super::tools::{run_successfully, tool_path};
+use super::wait::until;
+
+/// Docker mounts the cgroups read-only, but systemd needs to create its own.
+const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done
+    umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /lib/systemd/systemd";
+
+pub(crate) struct TestHosts {
+    network: String,
+    pub(crate) hosts: Vec<TestHost>,
+}
+
+pub(crate) struct TestHost {
+    container: String,
+    /// `h1`, `h2` and so on. Only the other hosts can resolve it.
+    pub(crate) name: String,
+    pub(crate) address: String,
+}
+
+impl TestHosts {
+    pub(crate) fn start(count: usize) -> Self {
+        let network = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
+        docker(&["network", "create", "--internal", &network]);
+        let (mut all, image) = (TestHosts { network, hosts: Vec::new() }, image());
+        let servers = repo_path(".servers").canonicalize().unwrap();
+        let mount = format!("--volume={0}:{0}:ro", servers.display());
+        for name in (1..=count).map(|number| format!("h{number}")) {
+            let container = format!("{}-{name}", all.network);
+            let names = ["--name", &container, "--hostname", &name, "--network-alias", &name];
+            let systemd =
+                ["--cap-add=SYS_ADMIN", "--cgroupns=private", "--tmpfs=/run", "--env=container=docker"];
+            let start = ["run", "--detach", "--network", &all.network, &mount];
+            docker(&[&start[..], &names, &systemd, &[&image, "sh", "-c", BOOT]].concat());
+            let address = docker(&[
+                "inspect",
+                "-f",
+                "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}",
+                &container,
+            ]);
+            all.hosts.push(TestHost { container, name, address });
+        }
+        for host in &all.hosts {
+            until("sshd runs", || host.try_run("systemctl is-active ssh").status.success());
+        }
+        all
+    }
+}
+
+impl Drop for TestHosts {
+    fn drop(&mut self) {
+        let containers = self.hosts.iter().map(|host| &host.container);
+        let _ = Command::new("docker").args(["rm", "--force"]).args(containers).output();
+        let _ = Command::new("docker").args(["network", "rm", &self.network]).output();
+    }
+}
+
+impl TestHost {
+    /// Runs a shell script as root.
+    pub(crate) fn try_run(&self, script: &str) -> Output {
+        let mut docker = Command::new("docker");
+        docker.args(["exec", "--interactive", &self.container, "sh", "-e"]);
+        let mut child =
+            docker.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let _ = child.stdin.take().unwrap().write_all(script.as_bytes());
+        child.wait_with_output().unwrap()
+    }
+
+    /// Like [`Self::try_run`], for a script that must succeed. Returns its output.
+    #[track_caller]
+    pub(crate) fn run(&self, script: &str) -> String {
+        let output = self.try_run(script);
+        assert!(
+            output.status.success(),
+            "{}: {script}\n{}",
+            self.name,
+            super::cli::stdout_and_stderr(&output)
+        );
+        String::from_utf8_lossy(&output.stdout).trim_end().to_owned()
+    }
+
+    pub(crate) fn write(&self, path: &str, text: &str) {
+        self.run(&format!(
+            "mkdir -p \"$(dirname {path})\"; cat > {path} <<'END'\n{}\nEND\n",
+            text.trim_end()
+        ));
+    }
+}
+
+/// The tag of the image, which is imported on first use and then kept.
+fn image() -> String {
+    let archive = tool_path("host/root.tar");
+    let lock = std::fs::File::open(&archive).unwrap();
+    lock.lock().unwrap();
+    let tag = format!(
+        "cachewright-test-host:{}",
+        &sha256(std::fs::read(tool_path("host/.fetched")).unwrap())[..12]
+    );
+    if docker(&["images", "--quiet", &tag]).is_empty() {
+        docker(&["import", archive.to_str().unwrap(), &tag]);
+    }
+    tag
+}
+
+fn docker(args: &[&str]) -> String {
+    run_successfully(Command::new("docker").args(args)).trim().to_owned()
+}
