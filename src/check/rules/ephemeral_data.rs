@@ -13,6 +13,8 @@ rule!("ephemeral-data", group: Durability, level: Warning, enabled: ByDefault, n
 /// Directives whose files explain a volume.
 const OTHER_FILES: [&str; 6] =
     ["logfile", "unixsocket", "aclfile", "tls-cert-file", "cluster-config-file", "pidfile"];
+/// Directives that name data files, which can be mounted one by one.
+const DATA_FILES: [&str; 3] = ["appenddirname", "appendfilename", "dbfilename"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
@@ -25,6 +27,11 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         Some(mount) => runtime.image.is_none_or(|image| image.span != mount.span),
         None => runtime.read_only_root.is_some(),
     };
+    let is_below_dir = |mount: &Mount| mount.path.starts_with(&dir) && dir.parent().is_some();
+    let mut files =
+        runtime.mounts.iter().filter(|mount| is_below_dir(mount)).filter_map(|mount| mount.path.file_name());
+    let is_mounted = is_mounted
+        || files.any(|name| DATA_FILES.iter().any(|setting| config.text(setting) == name.to_str()));
     let has_other_finding = !runtime.missing_dirs.is_empty() || !runtime.unused_config_files.is_empty();
     if !runtime.is_container() || is_mounted || has_other_finding || !config.persists()? {
         return None;

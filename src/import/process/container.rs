@@ -69,6 +69,18 @@ impl Container {
             return Vec::new();
         }
         let mut startup = self.start(&image, loader);
+        let names_server =
+            self.command.iter().flatten().take(1).any(|program| server_binary(program).is_some());
+        if startup.server_calls.is_empty() && names_server && !startup.unfollowed.is_empty() {
+            // An entrypoint that cannot be read most likely ends by running the command.
+            let reasons = startup
+                .unfollowed
+                .into_iter()
+                .map(|unknown| Unknown { scope: UnknownScope::AnyLine, ..unknown });
+            let unknowns = self.unknowns.iter().cloned().chain(reasons).collect();
+            return Container { entrypoint: self.command.clone(), command: None, unknowns, ..self }
+                .servers(loader);
+        }
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
             // Outside a pod, a client has no local server, so its host is one that we could not read.
             let is_sidecar = self.runtime.platform == Platform::Kubernetes && self.runtime.network.is_some();
@@ -230,9 +242,7 @@ impl Container {
         let runs_services = |unknown: &Unknown| {
             SERVICE_MANAGERS.iter().any(|name| loader.sources.slice(unknown.span).contains(name))
         };
-        let named = self.own_args().find_map(|arg| Some(server_binary(arg)?.0));
         let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
-        let supervised = supervised.or(named.filter(|_| self.is_built));
         let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {
             Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
             Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),

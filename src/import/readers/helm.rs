@@ -201,7 +201,7 @@ impl Chart<'_> {
         let unknown = Unknown::new(
             UnknownScope::AnySetting,
             name.span(),
-            "its Helm chart adds settings to these values",
+            "its Helm chart may add settings to these values",
         )
         .help("run `helm template CHART --values FILE | cachewright check -`");
         let mut container = Container {

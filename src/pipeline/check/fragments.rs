@@ -12,7 +12,7 @@ const MIN_SPLIT_FILES: usize = 3;
 
 /// Checks the files of one directory. A fragment only has its lines checked, and is not listed as a server.
 pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Compiled) -> Compiled {
-    let is_split = is_split_by_topic(&stack.servers);
+    let is_split = is_split_by_topic(&stack.servers) || has_only_variants(&stack.servers);
     let mut fragments = BTreeSet::new();
     for server in &mut stack.servers {
         let span = server.declaration.span;
@@ -39,6 +39,13 @@ pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Comp
 
 fn may_be_fragment(server: &ExistingServer) -> bool {
     server.kind == ConfigKind::Server && !mentions_server(file_name(&server.declaration.value))
+}
+
+/// Whether several files say nothing about where to listen, as with `ephemeral.conf` and `persistent.conf`.
+fn has_only_variants(servers: &[ExistingServer]) -> bool {
+    let mut files = servers.iter().filter(|server| may_be_fragment(server));
+    files.clone().count() > 1
+        && files.all(|file| file.last_line(&["port", "bind", "unixsocket", "replicaof", "slaveof"]).is_none())
 }
 
 /// Whether each setting is in only one file, as with `network.conf`, `memory.conf` and `security.conf`.

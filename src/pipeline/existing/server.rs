@@ -17,7 +17,8 @@ use crate::servers::catalog::Target;
 use crate::spec::Date;
 
 /// Lines of the redis.conf that older versions came with. They are not worth a warning.
-const STOCK_LINES: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
+const STOCK_LINES: [&str; 3] =
+    ["dynamic-hz yes", "list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
 pub(super) struct ServerCheck<'s> {
     pub sources: &'s Sources,
@@ -137,7 +138,9 @@ impl<'s> ServerCheck<'s> {
             !self.server.may_be_outdated || self.server.last_line(&["protected-mode"]).is_some()
         } else if diagnostic.rule == builtin::IGNORED_DIRECTIVE {
             (certainty == Certainty::Stated
-                || certainty == Certainty::Assumed && !self.is_everything_unknown())
+                || certainty == Certainty::Assumed
+                    && !self.is_everything_unknown()
+                    && !self.server.may_be_outdated)
                 && diagnostic.span().is_none_or(|span| !STOCK_LINES.contains(&self.sources.line(span)))
         } else if diagnostic.rule == mute_subscriber::RULE {
             // It depends on `acl-pubsub-default`, whose default changed in 7.0.

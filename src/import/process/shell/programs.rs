@@ -168,7 +168,11 @@ impl Interpreter<'_, '_> {
             signals_group |= !has_value && option.as_str() == "-g";
             args = rest.get(usize::from(has_value)..)?;
         }
-        let status = self.run(args.get(wrapper.operands..)?);
+        let command = args.get(wrapper.operands..)?;
+        if let Some(program) = command.first().filter(|_| self.depth == 1) {
+            self.span = program.span();
+        }
+        let status = self.run(command);
         self.state.calls.iter_mut().skip(earlier).for_each(|call| call.has_shell_parent &= !signals_group);
         status
     }
