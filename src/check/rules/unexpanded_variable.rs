@@ -22,6 +22,6 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     };
     let diagnostic = Diagnostic::new(RULE, *first, title)
         .help(help)
-        .note("the real password is refused, and anyone who reads this file can log in");
+        .note("this text is used as the password, and anyone who reads this file knows it");
     Some(others.iter().fold(diagnostic, |diagnostic, other| diagnostic.related(*other, "also not expanded")))
 }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
-use crate::diagnostic::{MappedText, Span, Spanned};
+use crate::diagnostic::{MappedText, Span, Spanned, Syntax};
 use crate::import::server::{exits_immediately, server_binary};
-use crate::import::{ConfigKind, ExistingServer, Loader, Unknown, UnknownScope};
+use crate::import::{ConfigKind, ExistingServer, FileKind, Loader, Unknown, UnknownScope};
 use crate::model::runtime::{Mount, NetworkMode, Platform, ProbeKind, Runtime, Storage, Workload};
 use crate::servers::catalog::Engine;
 use crate::servers::catalog::image::{Product, is_tool_name};
@@ -213,7 +213,10 @@ impl Container {
             && server.unknowns.iter().all(|unknown| unknown.scope == UnknownScope::Version)
         {
             runtime.unused_variables = unused_variables(&call.process.env);
-            runtime.unused_config_files = self.unused_config_files(&server, loader);
+            // Whoever runs an image may give it another command.
+            let unused = self.unused_config_files(&server, loader);
+            runtime.unused_config_files =
+                if runtime.platform == Platform::Image { Vec::new() } else { unused };
             runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
             if image.facts.is_some() && runtime.has_known_mounts() {
                 let unset = self.diagnose_unset_password(&call.process, &loader.sources);
@@ -258,7 +261,23 @@ impl Container {
         let mut server = ExistingServer::unread(&self.name, engine, is_sentinel, loader);
         self.attach(&mut server, image);
         server.unknowns = [self.unknowns.clone(), startup.unfollowed].concat();
+        let mut may_edit_lines = false;
+        // Whatever starts the server probably gives it the one file that is there for it, perhaps after editing it.
+        if let [file] = &self.unused_config_files(&server, loader)[..]
+            && let Ok(text) = self.files.read(file, FileKind::ServerConfig, loader)
+            && engine.is_some_and(|engine| engine != Engine::Memcached)
+        {
+            server.add_config(&text, Syntax::RedisConf, &self.process(image), loader);
+            may_edit_lines = true;
+        }
         image.complete(&mut server, loader);
+        for unknown in server
+            .unknowns
+            .iter_mut()
+            .filter(|unknown| may_edit_lines && unknown.scope == UnknownScope::AnySetting)
+        {
+            unknown.scope = UnknownScope::AnyLine;
+        }
         let hides_settings =
             |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
         server.unknowns.iter().any(hides_settings).then_some(server)

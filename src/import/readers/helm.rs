@@ -14,14 +14,15 @@ use crate::import::yaml::Yaml;
 use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
 use crate::model::runtime::Runtime;
 use crate::servers::catalog::Engine;
+use crate::servers::catalog::image::ImageReference;
 
 /// Blocks for every server of a chart.
 const COMMON_BLOCKS: [&str; 4] = ["commonConfiguration", "valkeyConfig", "configmap", "extraConfig"];
 /// Sections with their own block and `extraFlags`. The last two are those of the cluster charts.
 const ROLES: [&str; 7] = ["master", "primary", "replica", "slave", "sentinel", "redis", "valkey"];
 /// Keys that the values of a server's chart have, and the connection settings of an application do not.
-const CHART_KEYS: [&str; 6] =
-    ["architecture", "image", "persistence", "dataStorage", "resources", "resourcesPreset"];
+const CHART_KEYS: [&str; 7] =
+    ["architecture", "image", "internal", "persistence", "dataStorage", "resources", "resourcesPreset"];
 /// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
 const NAME_SUFFIXES: [&str; 11] = [
     "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
@@ -93,7 +94,7 @@ pub(super) fn engine_named(name: &str) -> Option<Engine> {
 }
 
 fn top_level_chart(values: &Yaml, engine_of_path: Option<Engine>) -> Option<Chart<'_>> {
-    let by_image = values["image"]["repository"].as_str().and_then(engine_named);
+    let by_image = image_name(values).and_then(engine_named);
     let by_path = engine_of_path.filter(|_| has_chart_keys(values) || has_settings(values));
     let by_block = [
         (&values["valkeyConfig"], Engine::Valkey),
@@ -117,8 +118,7 @@ fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
     let mut charts = Vec::new();
     // CI pipelines declare containers under `services`.
     for (name, values) in values.entries().iter().filter(|(name, _)| name.as_str() != "services") {
-        let engine =
-            engine_named(name).or_else(|| values["image"]["repository"].as_str().and_then(engine_named));
+        let engine = engine_named(name).or_else(|| image_name(values).and_then(engine_named));
         match engine {
             _ if is_disabled(values) => {}
             Some(engine) if has_chart_keys(values) || has_settings(values) => {
@@ -128,6 +128,15 @@ fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
         }
     }
     charts
+}
+
+/// Charts take an image as one string, or in parts.
+fn image_name(values: &Yaml) -> Option<&str> {
+    let image = &values["image"];
+    [image, &image["repository"], &image["name"]]
+        .into_iter()
+        .find_map(Yaml::as_str)
+        .map(|image| ImageReference::parse(image).name)
 }
 
 fn is_disabled(values: &Yaml) -> bool {
@@ -238,9 +247,11 @@ impl Chart<'_> {
 
     fn image(&self) -> MappedText {
         let image = &self.values["image"];
-        let engine = image["repository"].as_str().map_or(Some(self.engine), |repository| {
-            engine_named(repository).filter(|_| !repository.contains("stack"))
-        });
+        if let Some(whole) = image.text().filter(|whole| ImageReference::parse(whole).image().is_some()) {
+            return whole.clone();
+        }
+        let engine = image_name(self.values)
+            .map_or(Some(self.engine), |name| engine_named(name).filter(|_| !name.contains("stack")));
         match engine.zip(image["tag"].text().filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
             Some((engine, tag)) => {
                 [tag.with_text(format!("{}:", engine.name())), tag.clone()].into_iter().collect()

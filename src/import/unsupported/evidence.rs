@@ -46,9 +46,13 @@ impl UnsupportedFormat {
                 "data" => false,
                 _ => line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)) || assigns_server(line),
             }),
-            Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws => lines.find(|line| {
-                assigns_server(line) || CLOUDFORMATION_RESOURCES.iter().any(|name| line.contains(name))
-            }),
+            Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws | Self::Generator => {
+                lines.find(|line| {
+                    assigns_server(line)
+                        || is_server_at(line, "chart")
+                        || CLOUDFORMATION_RESOURCES.iter().any(|name| line.contains(name))
+                })
+            }
             Self::Chart if is_chart_metadata(path) => {
                 lines.find(|line| indentation(line) == 0 && is_server_at(line, "name")).or_else(|| {
                     code_lines(text.split_once("dependencies:")?.1).find(|line| is_server_at(line, "name"))

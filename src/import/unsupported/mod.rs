@@ -29,6 +29,8 @@ pub(crate) enum UnsupportedFormat {
     Quadlet,
     #[strum(to_string = "CloudFormation templates and ECS tasks")]
     Aws,
+    #[strum(to_string = "Jsonnet and CUE")]
+    Generator,
 }
 
 const TEMPLATE_TAGS: [&str; 3] = ["{{", "{%", "<%"];
@@ -39,10 +41,11 @@ impl UnsupportedFormat {
             "tf" | "tfvars" | "tofu" => Self::Terraform,
             "json" if file_name(path).ends_with(".tf.json") => Self::Terraform,
             "yaml" if is_chart_metadata(path) => Self::Chart,
-            "yaml" | "yml" if file_name(path).starts_with("helmfile") => Self::Helmfile,
+            "yaml" | "yml" | "gotmpl" if file_name(path).starts_with("helmfile") => Self::Helmfile,
             "nomad" => Self::Nomad,
             "hcl" if file_name(path).ends_with(".nomad.hcl") => Self::Nomad,
             "container" => Self::Quadlet,
+            "jsonnet" | "libsonnet" | "cue" => Self::Generator,
             "j2" | "jinja" | "jinja2" => Self::Jinja,
             "tpl" if templates_dir(path).is_some() && file_name(path).starts_with('_') => Self::Chart,
             "erb" | "epp" | "tpl" | "tmpl" | "template" | "gotmpl" | "ctmpl" | "tftpl" => Self::Template,
@@ -90,6 +93,7 @@ impl UnsupportedFormat {
                 "check the running server with `cachewright analyze --url URL`".to_owned()
             }
             Self::Jinja | Self::Template => "render the template, and check the result".to_owned(),
+            Self::Generator => "pipe the manifests that it generates to `cachewright check -`".to_owned(),
             Self::Shell => {
                 "check the container or unit that runs it, or pass the server's command line with `--argv`"
                     .to_owned()

@@ -46,6 +46,13 @@ impl Interpreter<'_, '_> {
                 self.unknown_output(program)
             }
             _ => self.utility(name, args).unwrap_or_else(|_| match script {
+                Err(_)
+                    if ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/"]
+                        .iter()
+                        .any(|dir| program.starts_with(dir)) =>
+                {
+                    self.unknown_script(&format!("cannot tell what {} does", quoted(program, "this command")))
+                }
                 Err(reason) if program.contains(['/', '.']) || program.known().is_none() => {
                     self.unknown_script(&reason)
                 }

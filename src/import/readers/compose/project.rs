@@ -161,6 +161,11 @@ impl Project {
     ) -> Result<(), LimitExceeded> {
         self.set_dir(file, &scope.dir);
         for document in self.parse(file, loader)? {
+            if let Some(image) = document["image"].text() {
+                let title =
+                    "cannot check this file: `image` is outside of a service, so the indentation is wrong";
+                loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, image.span(), title));
+            }
             for entry in self.interpolate(&document["include"], scope)?.items() {
                 self.include(entry, scope, loader)?;
             }

@@ -303,12 +303,19 @@ impl<'a> Builder<'a> {
     }
 }
 
-/// The server among the system packages that a script installs. `pip install redis` is only a client.
+/// The server among the system packages that a script installs, or whose source it downloads. `pip install redis` is
+/// only a client.
 fn installed_engine(script: &str) -> Option<Engine> {
     let is_package_manager = |word: &&str| ["apt", "apt-get", "apk", "dnf", "microdnf", "yum"].contains(word);
     let commands = script.split(['&', ';', '\n']).map(str::split_whitespace);
     let mut arguments = commands.flat_map(|words| words.skip_while(|word| !is_package_manager(word)));
-    arguments.find_map(|word| word.split('=').next()?.trim_end_matches("-server").parse().ok())
+    let sources = [
+        ("download.redis.io", Engine::Redis),
+        ("valkey-io/valkey/", Engine::Valkey),
+        ("memcached.org/", Engine::Memcached),
+    ];
+    let package = arguments.find_map(|word| word.split('=').next()?.trim_end_matches("-server").parse().ok());
+    package.or_else(|| sources.into_iter().find(|(url, _)| script.contains(url)).map(|(_, engine)| engine))
 }
 
 /// Docker removes line continuations, and the comments between them, before a shell sees the command.

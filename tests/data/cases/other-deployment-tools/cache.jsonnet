@@ -1,0 +1,3 @@
+{
+  image: 'memcached:1.6',
+}

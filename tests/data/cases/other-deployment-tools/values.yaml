@@ -1,0 +1,2 @@
+app:
+  image: redis:7.2.4
