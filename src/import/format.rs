@@ -98,7 +98,7 @@ fn is_unit(text: &str) -> bool {
 pub(crate) fn mentions_server(text: impl AsRef<[u8]>) -> bool {
     let text = text.as_ref().to_ascii_lowercase();
     let is_license_text = |start: usize| text[start..].starts_with(b"redistrib");
-    ["redis", "valkey", "memcache", "keydb", "redict"]
+    ["redis", "valkey", "memcache", "keydb", "redict", "dragonflydb"]
         .iter()
         .any(|name| memchr::memmem::find_iter(&text, name).any(|start| !is_license_text(start)))
 }

@@ -3,6 +3,7 @@
 use crate::check::access::{Reachability, node_reachability, refuses_other_hosts};
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
+use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{EffectiveConfig, Model, NodeGroup, SettingValue};
 use crate::servers::value::Value;
@@ -21,6 +22,14 @@ const SWITCHES: [(&str, &str, &str); 3] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    // A container on a private network is usually for tests, and `open-server` covers one that lets anyone in.
+    let is_covered = |server: HostedServer<'_>| {
+        let is_private = server.runtime.is_alone_on_network() && server.public_port().is_none();
+        server.runtime.is_container() && (is_private || super::open_server::public_entry(&server).is_some())
+    };
+    if HostedServer::new(model).is_some_and(is_covered) {
+        return;
+    }
     for servers in NodeGroup::all(model).filter(|servers| !servers.has_invalid(&["bind", "protected-mode"])) {
         for (name, commands, note) in SWITCHES {
             let unlocked = |server: &EffectiveConfig<'_>| {

@@ -133,7 +133,7 @@ fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
 /// Charts take an image as one string, or in parts.
 fn image_name(values: &Yaml) -> Option<&str> {
     let image = &values["image"];
-    [image, &image["repository"], &image["name"]]
+    [image, &image["repository"], &image["repo"], &image["name"]]
         .into_iter()
         .find_map(Yaml::as_str)
         .map(|image| ImageReference::parse(image).name)

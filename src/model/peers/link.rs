@@ -153,13 +153,19 @@ impl Peers {
     /// Shards are assigned at run time, so each node stands in for its future primary.
     fn cluster_links(&self) -> impl Iterator<Item = Link<'_>> {
         let nodes = self.all.iter().filter(|peer| peer.config().bool_equals("cluster-enabled", true));
-        let has_replicas = nodes.clone().map(|peer| peer.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS;
-        nodes.filter(move |_| has_replicas).map(|peer| Link {
-            client: peer,
-            server: peer,
-            kind: LinkKind::FutureReplication,
-            span: peer.config().setting_or_node_span("cluster-enabled"),
-            address: None,
-        })
+        // Nodes with and without a password are in different clusters.
+        let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
+        let sizes = [false, true].map(|wanted| {
+            nodes.clone().filter(|peer| has_password(peer) == wanted).map(|peer| peer.copies).sum::<usize>()
+        });
+        nodes.filter(move |peer| sizes[usize::from(has_password(peer))] >= CLUSTER_WITH_REPLICAS).map(
+            |peer| Link {
+                client: peer,
+                server: peer,
+                kind: LinkKind::FutureReplication,
+                span: peer.config().setting_or_node_span("cluster-enabled"),
+                address: None,
+            },
+        )
     }
 }

@@ -170,6 +170,7 @@ fn is_likely_client(container: &Yaml, follows_server: bool) -> bool {
         |port: &Yaml| runtime::number(&port["containerPort"]).is_some_and(|port| WEB_PORTS.contains(&port));
     let name = container["name"].as_str().unwrap_or_default();
     match container["ports"].items() {
+        [] if !container["readinessProbe"]["httpGet"].is_null() => true,
         [] => follows_server && !name.contains("sentinel") && !mentions_server(name),
         ports => ports.iter().all(is_web),
     }

@@ -45,7 +45,8 @@ pub(super) fn read(
 
 fn unsupported(resource: &Resource) -> Option<Diagnostic> {
     let kind = resource.kind.to_ascii_lowercase();
-    let (_, suffix) = Engine::ALL.iter().find_map(|engine| kind.split_once(engine.name()))?;
+    let mut names = Engine::ALL.map(Engine::name).into_iter().chain(["dragonfly", "keydb"]);
+    let (_, suffix) = names.find_map(|name| kind.split_once(name))?;
     let title = format!(
         "`{}` is not checked: the operator for `kind: {}` is not supported",
         resource.name.as_str(),
