@@ -61,7 +61,7 @@ pub(super) fn read_release(spec: &Yaml, loader: &mut Loader<'_>) -> Vec<Existing
     let charts = releases.iter().flat_map(|(name, values)| {
         let named =
             name.and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
-        named.map_or_else(|| subcharts(values), |chart| vec![chart])
+        named.or_else(|| top_level_chart(values, None)).map_or_else(|| subcharts(values), |chart| vec![chart])
     });
     read_charts(&charts.collect::<Vec<_>>(), loader)
 }

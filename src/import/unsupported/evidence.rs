@@ -9,11 +9,10 @@ use crate::import::kind::{has_server_name, is_distinctive_line};
 use crate::import::server::server_binary;
 use crate::servers::catalog::image::{ImageReference, Product};
 
-const TERRAFORM_RESOURCES: [&str; 10] = [
+const TERRAFORM_RESOURCES: [&str; 9] = [
     "aws_elasticache_cluster",
     "aws_elasticache_replication_group",
     "aws_elasticache_serverless_cache",
-    "aws_elasticache_parameter_group",
     "aws_memorydb_cluster",
     "azurerm_redis_cache",
     "google_redis_instance",
@@ -41,11 +40,19 @@ impl UnsupportedFormat {
         let mut lines = code_lines(text);
         match self {
             Self::Shell => mentions_server(text).then(|| docker_run(text))?,
-            Self::Terraform => lines.find(|line| match first_word(line) {
-                "source" => line.contains("elasticache"),
-                "data" => false,
-                _ => line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)) || assigns_server(line),
-            }),
+            Self::Terraform => {
+                let server = lines.clone().find(|line| match first_word(line) {
+                    "source" => line.contains("elasticache"),
+                    "data" => false,
+                    _ => {
+                        line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word))
+                            || assigns_server(line)
+                    }
+                });
+                server.or_else(|| {
+                    lines.find(|line| line.starts_with(r#"resource "aws_elasticache_parameter_group""#))
+                })
+            }
             Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws | Self::Generator => {
                 lines.find(|line| {
                     assigns_server(line)

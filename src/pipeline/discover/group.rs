@@ -169,7 +169,13 @@ fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) ->
     let mut referenced: Vec<_> =
         stacks.iter().map(|(group, stack)| group.referenced_files(stack, reader)).collect();
     for index in (0..stacks.len()).rev() {
-        let is_used = |path: PathBuf| referenced.iter().any(|files| files.contains(&path));
+        // Compose runs its default file by itself, even if the files beside it build on it.
+        let is_used = |path: PathBuf| {
+            let is_beside = |group: &Group| group.real_paths().any(|other| other.parent() == path.parent());
+            stacks.iter().zip(&referenced).any(|((group, _), files)| {
+                files.contains(&path) && !(is_default_compose_file(&path) && is_beside(group))
+            })
+        };
         if stacks[index].0.real_paths().all(is_used) {
             stacks.remove(index);
             referenced.remove(index);

@@ -5,16 +5,20 @@ use std::mem::{replace, take};
 use super::state::{Interpreter, Jump, STEP, State, Status};
 use super::syntax::{Block, Command, CommandKind, Pipeline};
 use super::word::Word;
-use crate::diagnostic::MappedText;
+use crate::diagnostic::{Diagnostic, MappedText, builtin};
 
 /// How often a `while` loop is followed exactly, before it counts as running any number of times.
 const MAX_UNROLLED: usize = 16;
 
 impl Interpreter<'_, '_> {
     pub(super) fn block(&mut self, block: &[Pipeline]) {
-        for list in block.chunk_by(|_, next| next.runs_if.is_some()) {
+        let mut lists = block.chunk_by(|_, next| next.runs_if.is_some()).peekable();
+        while let Some(list) = lists.next() {
             if !self.state.is_reachable || !self.spend(list.len() * STEP) {
                 break;
+            }
+            if let Some((last, next)) = list.last().zip(lists.peek()) {
+                self.diagnose_lost_option(last, &next[0]);
             }
             if list.last().is_some_and(|last| last.is_background) {
                 self.subshell(|shell| shell.and_or(list));
@@ -23,6 +27,20 @@ impl Interpreter<'_, '_> {
             } else {
                 self.and_or(list);
             }
+        }
+    }
+
+    /// Reports a server's option that is on a line of its own, without a backslash before it.
+    fn diagnose_lost_option(&mut self, line: &Pipeline, next_line: &Pipeline) {
+        let starts_target = line.last_words().iter().filter_map(Word::unquoted).any(self.is_target);
+        let first = next_line.last_words().first().and_then(Word::unquoted);
+        if let Some(option) = first.filter(|word| starts_target && word.starts_with('-')) {
+            let name = option.split('=').next().unwrap_or_default();
+            let title =
+                format!("`{name}` never reaches the server: the shell takes this line as a new command");
+            let help = "put the server and all its options on one line";
+            let span = next_line.stages[0].span;
+            self.loader.diagnostics.push(Diagnostic::new(builtin::INVALID_COMMAND, span, title).help(help));
         }
     }
 

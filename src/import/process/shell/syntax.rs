@@ -27,6 +27,16 @@ pub(super) struct Pipeline {
     pub stages: Vec<Command>,
 }
 
+impl Pipeline {
+    /// The words of its last stage. Empty if that is a compound command.
+    pub(super) fn last_words(&self) -> &[Word] {
+        match self.stages.last().map(|stage| &stage.kind) {
+            Some(CommandKind::Simple(words)) => words,
+            _ => &[],
+        }
+    }
+}
+
 pub(super) struct Command {
     pub kind: CommandKind,
     pub redirects: Vec<Redirect>,

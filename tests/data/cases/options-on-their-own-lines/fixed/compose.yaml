@@ -1,0 +1,4 @@
+services:
+  cache:
+    image: redis:8
+    command: sh -c "exec redis-server --maxmemory 100mb"
