@@ -73,7 +73,8 @@ impl InputFormat {
         if is_compose {
             return Some(Self::Compose);
         }
-        has_key(&["commonConfiguration", "valkeyConfig", "extraFlags"]).then_some(Self::HelmValues)
+        has_key(&["commonConfiguration", "valkeyConfig", "extraFlags", "pullPolicy"])
+            .then_some(Self::HelmValues)
     }
 }
 

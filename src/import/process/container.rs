@@ -6,6 +6,7 @@ use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
 use crate::diagnostic::{MappedText, Span, Spanned, Syntax};
+use crate::import::format::mentions_server;
 use crate::import::server::{exits_immediately, server_binary};
 use crate::import::{ConfigKind, ExistingServer, FileKind, Loader, Unknown, UnknownScope};
 use crate::model::runtime::{Mount, NetworkMode, Platform, ProbeKind, Runtime, Storage, Workload};
@@ -243,7 +244,8 @@ impl Container {
             self.runtime.workload.is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
         let is_client = is_job || self.name.rsplit('/').next().is_some_and(is_tool_name);
         let runs_services = |unknown: &Unknown| {
-            SERVICE_MANAGERS.iter().any(|name| loader.sources.slice(unknown.span).contains(name))
+            let command = loader.sources.slice(unknown.span);
+            mentions_server(command) || SERVICE_MANAGERS.iter().any(|name| command.contains(name))
         };
         let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
         let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {

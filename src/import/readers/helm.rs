@@ -21,8 +21,19 @@ const COMMON_BLOCKS: [&str; 4] = ["commonConfiguration", "valkeyConfig", "config
 /// Sections with their own block and `extraFlags`. The last two are those of the cluster charts.
 const ROLES: [&str; 7] = ["master", "primary", "replica", "slave", "sentinel", "redis", "valkey"];
 /// Keys that the values of a server's chart have, and the connection settings of an application do not.
-const CHART_KEYS: [&str; 7] =
-    ["architecture", "image", "internal", "persistence", "dataStorage", "resources", "resourcesPreset"];
+const CHART_KEYS: [&str; 11] = [
+    "architecture",
+    "dataStorage",
+    "fullnameOverride",
+    "image",
+    "imageName",
+    "imageTag",
+    "internal",
+    "persistence",
+    "replicaCount",
+    "resources",
+    "resourcesPreset",
+];
 /// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
 const NAME_SUFFIXES: [&str; 11] = [
     "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
@@ -95,7 +106,9 @@ pub(super) fn engine_named(name: &str) -> Option<Engine> {
 
 fn top_level_chart(values: &Yaml, engine_of_path: Option<Engine>) -> Option<Chart<'_>> {
     let by_image = image_name(values).and_then(engine_named);
-    let by_path = engine_of_path.filter(|_| has_chart_keys(values) || has_settings(values));
+    let by_path = engine_of_path.filter(|engine| {
+        !is_disabled(&values[engine.name()]) && (has_chart_keys(values) || has_settings(values))
+    });
     let by_block = [
         (&values["valkeyConfig"], Engine::Valkey),
         (&values["primary"]["configuration"], Engine::Valkey),
@@ -133,7 +146,7 @@ fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
 /// Charts take an image as one string, or in parts.
 fn image_name(values: &Yaml) -> Option<&str> {
     let image = &values["image"];
-    [image, &image["repository"], &image["repo"], &image["name"]]
+    [image, &image["repository"], &image["repo"], &image["name"], &values["repository"], &values["imageName"]]
         .into_iter()
         .find_map(Yaml::as_str)
         .map(|image| ImageReference::parse(image).name)
@@ -246,13 +259,22 @@ impl Chart<'_> {
     }
 
     fn image(&self) -> MappedText {
-        let image = &self.values["image"];
-        if let Some(whole) = image.text().filter(|whole| ImageReference::parse(whole).image().is_some()) {
+        let in_section = &self.values[self.engine.name()];
+        let values = if image_name(self.values).is_none() && image_name(in_section).is_some() {
+            in_section
+        } else {
+            self.values
+        };
+        let image = &values["image"];
+        let tag = [&image["tag"], &values["tag"], &values["imageTag"]].into_iter().find_map(Yaml::text);
+        if let Some(whole) =
+            image.text().filter(|whole| tag.is_none() && ImageReference::parse(whole).image().is_some())
+        {
             return whole.clone();
         }
-        let engine = image_name(self.values)
+        let engine = image_name(values)
             .map_or(Some(self.engine), |name| engine_named(name).filter(|_| !name.contains("stack")));
-        match engine.zip(image["tag"].text().filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
+        match engine.zip(tag.filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
             Some((engine, tag)) => {
                 [tag.with_text(format!("{}:", engine.name())), tag.clone()].into_iter().collect()
             }

@@ -105,14 +105,15 @@ fn templated_image<'t>(path: &Path, text: &'t str) -> Option<&'t str> {
     let is_named = mentions_server(&name) && !is_tool(&name);
     let is_server_key = |line: &str| line.ends_with(':') && yaml_key(line).is_some_and(is_server_image);
     let found =
-        lines.clone().zip(std::iter::once("").chain(lines)).find(|(line, above)| match yaml_key(line) {
+        lines.clone().zip(std::iter::once("").chain(lines)).filter(|(line, above)| match yaml_key(line) {
             Some("image") if !line.ends_with(':') => {
                 !is_tool(line) && (mentions_server(line) || is_named || is_server_key(above))
             }
             Some("command") => line.split([' ', '"']).any(|word| server_binary(word).is_some()),
             _ => false,
         });
-    found.map(|(line, _)| line)
+    // An init container may come first.
+    found.map(|(line, _)| line).min_by_key(|line| !mentions_server(line))
 }
 
 /// The first line of the command, above which an ignore comment does no harm.

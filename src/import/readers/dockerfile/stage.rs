@@ -311,7 +311,10 @@ fn installed_engine(script: &str) -> Option<Engine> {
     let mut arguments = commands.flat_map(|words| words.skip_while(|word| !is_package_manager(word)));
     let sources = [
         ("download.redis.io", Engine::Redis),
+        ("redis/redis/", Engine::Redis),
+        ("redis/redis.git", Engine::Redis),
         ("valkey-io/valkey/", Engine::Valkey),
+        ("valkey-io/valkey.git", Engine::Valkey),
         ("memcached.org/", Engine::Memcached),
     ];
     let package = arguments.find_map(|word| word.split('=').next()?.trim_end_matches("-server").parse().ok());

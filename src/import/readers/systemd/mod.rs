@@ -69,7 +69,10 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         server.load(&call.process, loader);
         servers.push(server);
     }
+    // The Compose file declares that server.
+    let starts_compose = start.value.split([' ', '-']).any(|word| word == "compose");
     if servers.is_empty()
+        && !starts_compose
         && let Some(Product::Engine(engine)) = Product::from_name(&unit.name)
         && (!trace.unfollowed.is_empty() || start.value.contains(engine.name()))
     {
