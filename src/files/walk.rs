@@ -12,9 +12,9 @@ use ignore::{DirEntry, WalkBuilder, WalkState};
 use super::paths::repository_root;
 use super::{ConfinedReader, FileError, MAX_FILE_BYTES, O_NONBLOCK};
 
-/// Other people's code, and the input of unit tests, which never runs and is often wrong on purpose.
-const SKIPPED_DIRS: [&str; 7] =
-    [".git", "node_modules", ".terraform", ".venv", "testdata", "__fixtures__", "__snapshots__"];
+/// Other people's code, retired manifests, and the input of unit tests, which never runs and is often wrong on purpose.
+const SKIPPED_DIRS: [&str; 8] =
+    [".git", ".archive", "node_modules", ".terraform", ".venv", "testdata", "__fixtures__", "__snapshots__"];
 const O_NOFOLLOW: i32 = rustix::fs::OFlags::NOFOLLOW.bits().cast_signed();
 
 /// Patterns in the syntax of `.gitignore`, for paths as they are printed.

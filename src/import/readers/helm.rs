@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use super::kubernetes::mark_placeholders;
+use super::kubernetes::{mark_placeholders, mark_variables};
 use crate::diagnostic::{Diagnostic, MappedText, builtin};
 use crate::import::format::code_lines;
 use crate::import::kind::is_server_config;
@@ -70,8 +70,10 @@ pub(super) fn read_release(spec: &Yaml, loader: &mut Loader<'_>) -> Vec<Existing
     let sources = [spec, &spec["source"]].into_iter().chain(spec["sources"].items());
     let releases: Vec<_> = sources.map(|source| (chart_name(source), inline_values(source))).collect();
     let charts = releases.iter().flat_map(|(name, values)| {
-        let named =
-            name.and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
+        // A release of a generic chart can have any name. Its containers are under `controllers`.
+        let named = name
+            .filter(|_| values["controllers"].is_null())
+            .and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
         named.or_else(|| top_level_chart(values, None)).map_or_else(|| subcharts(values), |chart| vec![chart])
     });
     read_charts(&charts.collect::<Vec<_>>(), loader)
@@ -217,7 +219,7 @@ impl Chart<'_> {
             (vec![name.with_text(binary), name.with_text(CONFIG_PATH)], flags.collect())
         };
         // Charts differ in whether they quote a flag, so `--hz 20` counts as two arguments.
-        let flags = flags.into_iter().filter_map(Yaml::text).map(mark_placeholders).flat_map(|flag| {
+        let flags = flags.into_iter().filter_map(Yaml::text).map(mark_variables).flat_map(|flag| {
             split_words(&flag).filter(|_| flag.starts_with('-')).unwrap_or_else(|| vec![flag])
         });
         let unknown = Unknown::new(

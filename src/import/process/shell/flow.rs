@@ -17,8 +17,8 @@ impl Interpreter<'_, '_> {
             if !self.state.is_reachable || !self.spend(list.len() * STEP) {
                 break;
             }
-            if let Some((last, next)) = list.last().zip(lists.peek()) {
-                self.diagnose_lost_option(last, &next[0]);
+            if let Some((last, [next, ..])) = list.last().zip(lists.peek()) {
+                self.diagnose_lost_option(last, next);
             }
             if list.last().is_some_and(|last| last.is_background) {
                 self.subshell(|shell| shell.and_or(list));

@@ -13,6 +13,7 @@ use crate::import::yaml::Yaml;
 static PLACEHOLDER: LazyLock<Regex> =
     LazyLock::new(|| regex(r"\$\{(\w+)(?::?[-=][^{}\n]*)?\}|\$?\{\{[-. ]*([\w.]*)[^{}\n]*\}\}"));
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\$|\$\(([\w.-]+)\)"));
+static ANY_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\((\w+)\)|\$([A-Z_][A-Z0-9_]*)"));
 /// A shell variable without a default, as the value of an option.
 static OPTION_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r#"--[a-z-]+ +"?\$\{([A-Z0-9_]+)\}"#));
 
@@ -137,10 +138,18 @@ impl Pod<'_> {
 
 /// Makes the placeholders in a text unknown.
 pub(in crate::import::readers) fn mark_placeholders(text: &MappedText) -> MappedText {
-    replace_matches(text, &PLACEHOLDER, |name, written| {
-        let name = if written.has(Provenance::Confidential) { "SECRET" } else { name };
-        Some(MappedText::unknown(name, written.span()))
-    })
+    replace_matches(text, &PLACEHOLDER, unknown_value)
+}
+
+/// Also makes `$(NAME)` and `$NAME` unknown, for a flag that a chart may pass to Kubernetes or to a shell.
+pub(in crate::import::readers) fn mark_variables(flag: &MappedText) -> MappedText {
+    mark_placeholders(&replace_matches(flag, &ANY_VARIABLE, unknown_value))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is an argument of `replace_matches`")]
+fn unknown_value(name: &str, written: &MappedText) -> Option<MappedText> {
+    let name = if written.has(Provenance::Confidential) { "SECRET" } else { name };
+    Some(MappedText::unknown(name, written.span()))
 }
 
 /// `replacement` gets the group that matched and the whole match, and returns `None` to keep it.

@@ -15,7 +15,7 @@ mod volumes;
 
 use std::path::Path;
 
-pub(super) use environment::mark_placeholders;
+pub(super) use environment::{mark_placeholders, mark_variables};
 use manifests::{Manifests, Resource};
 
 use super::helm;

@@ -1,0 +1,5 @@
+memcached:
+  args: [memcached, "-m $(MEMORY)"]
+redis:
+  master:
+    extraFlags: ["--maxmemory $MEMORY"]
