@@ -47,8 +47,10 @@ pub mod servers;
 #[doc(hidden)]
 pub mod spec;
 
+mod apply;
 mod escape;
 mod files;
+mod plan;
 #[cfg(test)]
 mod testing;
 

@@ -10,7 +10,7 @@ use crate::servers::value::{option_value_from_stat, option_value_to_stat};
 
 use super::hazards::limit_not_lowered;
 use super::server;
-use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
 
 /// Rows of `stats` with the same values as rows of `stats settings`, which is unsafe in old versions.
 const STATS_FALLBACK: [(&str, &str); 3] =
@@ -189,7 +189,7 @@ impl MemcachedComparison<'_> {
         if command == "cache_memlimit" && !limit_not_lowered(live, &row.printed) {
             let risk = "if more memory is in use, items are evicted; compare `bytes` in `stats`".to_owned();
             let commands = vec![ServerCommand::new([format!("{command} {wanted}").as_str()])];
-            return Action::Risky { risk, user: None, commands };
+            return Action::Risky { kind: Some(Risk::Eviction), risk, user: None, commands };
         }
         let on = |wanted: &str| wanted == "on";
         let command = match command {

@@ -9,8 +9,8 @@ mod files;
 mod group;
 mod hazards;
 mod memcached;
+mod order;
 pub(crate) mod output;
-mod plan;
 pub(crate) mod rules;
 mod secrets;
 mod sentinel;
@@ -29,9 +29,10 @@ pub use files::HostFileReader;
 pub(crate) use secrets::SecretCache;
 pub(crate) use serving::refused_writes;
 pub(crate) use totals::DriftTotals;
-pub use types::{Action, Change, ChangeClass, DriftSource, Subject};
+pub use types::{Action, Change, ChangeClass, DriftSource, Risk, Subject};
 pub(crate) use types::{ComparedValue, PasswordArgument, ServerCommand};
 pub(crate) use versions::version_warnings;
+pub(crate) use {group::monitor::monitor_commands, group::roles::same_host, order::apply_rank};
 
 use std::collections::BTreeMap;
 
@@ -97,6 +98,22 @@ pub fn compare<'m>(
         }
     }
     reports
+}
+
+/// The differences of a node that do not depend on the state of others.
+pub(crate) fn compare_alone(
+    model: &Model,
+    node: &AnyNode<'_>,
+    state: &NodeState,
+    context: &DriftContext<'_>,
+) -> Result<Vec<Change>, live::Error> {
+    let states = [(*node, state.clone())];
+    let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
+    let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
+    group::monitor::compare(model, &states, &mut reports);
+    compare_certificates(model, &states, &mut reports, context);
+    let [report] = reports;
+    report.outcome
 }
 
 /// Compares a single node with the model. `group` has the checks that span nodes.

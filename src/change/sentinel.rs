@@ -10,8 +10,8 @@ use crate::servers::catalog::{Version, directive};
 
 use super::secrets::{SecretCache, missing_secret_reason};
 use super::server;
-use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
-use super::users::{self, quote_arg};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
+use super::users;
 
 /// The only server directive that `SENTINEL CONFIG GET` reports.
 pub(super) const LOGLEVEL: &str = "loglevel";
@@ -60,10 +60,12 @@ fn report_unknown_primaries(
         let live = ComparedValue::Text(format!("{} {}", field("ip"), field("port")));
         differences.push(
             Change::new(Subject::Watch(name.clone()), ChangeClass::NotInSpec, ComparedValue::Absent, live)
-                .action(Action::Manual(format!(
-                    "declare it, or run `SENTINEL REMOVE {}` if no client uses it",
-                    quote_arg(name)
-                )))
+                .action(Action::Risky {
+                    kind: Some(Risk::Lockout),
+                    risk: "clients that ask the sentinels for this name no longer find a primary".to_owned(),
+                    user: None,
+                    commands: vec![ServerCommand::new(["SENTINEL", "REMOVE", name])],
+                })
                 .with_span(Some(set.name.span)),
         );
     }
@@ -138,7 +140,7 @@ impl SentinelComparison<'_> {
             let risk =
                 "sentinels that require a password then refuse this one; check their ACL LIST".to_owned();
             let commands = vec![ServerCommand::new(["SENTINEL", "CONFIG", "SET", facts.name, wanted])];
-            difference.action(Action::Risky { risk, user: None, commands })
+            difference.action(Action::Risky { kind: None, risk, user: None, commands })
         } else {
             difference
         })

@@ -33,6 +33,19 @@ pub(super) fn compare(
             changes.push(Change::unreadable(subject, format!("CONFIG GET: {error}")));
         }
     }
+    // A running server checks each of the two files against the other one that it already has.
+    let is_setting =
+        |change: &Change, name: &str| matches!(&change.subject, Subject::Setting(own) if own == name);
+    for [certificate, key] in
+        [["tls-cert-file", "tls-key-file"], ["tls-client-cert-file", "tls-client-key-file"]]
+    {
+        if changes.iter().any(|change| is_setting(change, key)) {
+            let files = changes
+                .iter_mut()
+                .filter(|change| is_setting(change, certificate) || is_setting(change, key));
+            files.for_each(|change| change.action = Some(Action::Restart));
+        }
+    }
     // If `requirepass` differs, the password of the default user does too. Report it only once.
     let requirepass = |change: &Change| {
         change.class.is_drift() && change.subject == Subject::Setting(REQUIREPASS.to_owned())

@@ -9,9 +9,9 @@ use crate::servers::catalog::{DirectiveFacts, Version};
 use crate::servers::value::{Value, parse_config_get};
 use crate::spec::SecretRef;
 
-use super::hazards::hazard_warning;
+use super::hazards::hazard;
 use super::secrets::{SecretCache, missing_secret_reason};
-use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
@@ -144,6 +144,7 @@ impl SettingsComparison<'_> {
 /// A server without the password that it should have; the command sets it.
 fn missing_requirepass(row: &ConfigRow<'_>, set: ServerCommand) -> Change {
     let action = Action::Risky {
+        kind: Some(Risk::Lockout),
         risk: "clients that send no password can then no longer connect. See who is connected".to_owned(),
         user: Some("default".to_owned()),
         commands: vec![ServerCommand { skip_auth: true, ..set }],
@@ -215,8 +216,10 @@ fn guarded_action(row: &ConfigRow<'_>, live: &str, wanted: &str, command: Server
     let is_refused = DISABLE_ONLY.contains(&row.facts.name) && wanted == "yes";
     let at_runtime = row.facts.runtime && !row.facts.protected && !is_refused;
     let commands = if at_runtime { vec![command] } else { Vec::new() };
-    match hazard_warning(row.directive.name, live, wanted) {
-        Some(risk) => Action::Risky { risk: risk.to_owned(), user: None, commands },
+    match hazard(row.directive.name, live, wanted) {
+        Some(hazard) => {
+            Action::Risky { kind: hazard.kind, risk: hazard.warning.to_owned(), user: None, commands }
+        }
         None if at_runtime => Action::Commands(commands),
         None => Action::Restart,
     }

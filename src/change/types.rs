@@ -203,6 +203,28 @@ impl fmt::Display for ComparedValue {
     }
 }
 
+/// A kind of harm that `apply` only risks if `--allow` names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Risk {
+    /// Keys may be evicted
+    Eviction,
+    /// A server is emptied, or writes may be lost
+    DataLoss,
+    /// Clients may lose their login, permissions or connection
+    Lockout,
+    /// A server becomes open to more clients
+    Exposure,
+    /// Clients get errors for a while
+    Downtime,
+    /// The old version cannot read the data afterwards
+    Irreversible,
+    /// A server that is not in the spec is stopped, or leaves its cluster
+    Removal,
+    /// Another unit is stopped and disabled, and its server replaced
+    Takeover,
+}
+
 /// How to fix a difference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
@@ -210,6 +232,8 @@ pub enum Action {
     Commands(Vec<ServerCommand>),
     /// Commands, or a restart if there are none, that could lose data or drop connections.
     Risky {
+        /// `None` if the order of `apply`'s steps prevents the harm, or if there is little.
+        kind: Option<Risk>,
         /// What can happen, and what to check first.
         risk: String,
         /// The user whose clients may be disconnected.
@@ -232,8 +256,8 @@ impl Action {
     }
 
     /// A restart with a risk to check first.
-    pub(super) fn risky_restart(risk: &str) -> Self {
-        Action::Risky { risk: risk.to_owned(), user: None, commands: Vec::new() }
+    pub(super) fn risky_restart(kind: impl Into<Option<Risk>>, risk: &str) -> Self {
+        Action::Risky { kind: kind.into(), risk: risk.to_owned(), user: None, commands: Vec::new() }
     }
 }
 
@@ -259,7 +283,7 @@ pub struct PasswordArgument {
 }
 
 impl ServerCommand {
-    pub(super) fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
+    pub(crate) fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
         ServerCommand { args: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
     }
 
@@ -274,7 +298,7 @@ impl ServerCommand {
     }
 
     /// Adds a password as the last argument.
-    pub(super) fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
+    pub(crate) fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
         ServerCommand { password: Some(PasswordArgument { prefix, reference: reference.clone() }), ..self }
     }
 }

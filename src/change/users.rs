@@ -15,7 +15,7 @@ use crate::spec::UserPassword;
 
 use super::secrets::{SecretCache, missing_secret_reason};
 use super::settings::ANONYMOUS_ACCESS_NOTE;
-use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
 
 /// The user of a connection that has not logged in.
 const DEFAULT_USER: &str = "default";
@@ -106,8 +106,8 @@ pub(super) fn compare(
             }
             (None, Ok(live)) => {
                 let action = Action::Risky {
-                    risk: "declare it, or delete it if no one needs it, which disconnects its clients. See who they are"
-                        .to_owned(),
+                    kind: Some(Risk::Lockout),
+                    risk: "it is not in the spec, and deleting it disconnects its clients".to_owned(),
                     commands: vec![ServerCommand::new(["ACL", "DELUSER", name.as_str()])],
                     user: Some(name),
                 };
@@ -204,14 +204,14 @@ impl AclComparison {
         if wanted.permissions.nopass && !actual.permissions.nopass {
             let risk = "anyone who reaches the port then gets in without a password; check who can";
             let commands = self.setuser_commands(name, declared, wanted, actual);
-            return Action::Risky { risk: risk.to_owned(), user: None, commands };
+            return Action::Risky { kind: Some(Risk::Exposure), risk: risk.to_owned(), user: None, commands };
         }
         let commands = self.setuser_commands(name, declared, wanted, actual);
         if !may_revoke_access(declared, wanted, actual) {
             return Action::Commands(commands);
         }
-        let risk = "clients that use it may lose their login or rights. See who they are".to_owned();
-        Action::Risky { risk, user: Some(name.to_owned()), commands }
+        let risk = "clients that use it may lose their login or rights".to_owned();
+        Action::Risky { kind: Some(Risk::Lockout), risk, user: Some(name.to_owned()), commands }
     }
 
     /// The commands that give a user the permissions in the spec and its missing passwords.
@@ -457,7 +457,7 @@ fn extra_passwords(
         let commands = with_all_passwords(reset, name, declared);
         let risk = "clients with other passwords than in the spec can then no longer log in. Make sure that none of these uses one";
         let action = if may_revoke_access(declared, wanted, actual) {
-            Action::Risky { risk: risk.to_owned(), user: Some(name.to_owned()), commands }
+            Action::Risky { kind: Some(Risk::Lockout), risk: risk.to_owned(), user: Some(name.to_owned()), commands }
         } else {
             Action::Commands(commands)
         };

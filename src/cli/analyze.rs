@@ -7,15 +7,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::args::{ConnectionArgs, FileAccessArgs};
-use super::drift::{CheckedSpec, access, compile_checked};
+use super::drift::access;
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
+use super::spec::LoadedSpec;
 use crate::analyze::analyze;
 use crate::diagnostic::Sources;
-use crate::files::LocalSecrets;
 use crate::live::select;
-use crate::model::Model;
 use crate::pipeline::clock::today;
 use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
 use crate::report::analyze::{AnalyzeReport, emit};
@@ -54,6 +53,10 @@ pub(super) struct AnalyzeArgs {
     #[arg(long, value_name = "FORMAT", default_value = "human")]
     format: LiveFormat,
 
+    /// Check the servers that `up` has started on this machine
+    #[arg(long, conflicts_with = "url")]
+    local: bool,
+
     #[command(flatten)]
     file_access: FileAccessArgs,
 
@@ -66,27 +69,33 @@ pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
     if args.spec.as_ref().is_some_and(|path| path.to_string_lossy().contains("://")) {
         return output.usage_error("to analyze a server without a spec, write `--url` before its URL");
     }
-    match args.spec.as_ref().map(|path| compile_checked(path, &args.file_access, output)).transpose() {
+    match args
+        .spec
+        .as_ref()
+        .map(|path| LoadedSpec::for_reading(path, &args.file_access, args.local, output))
+        .transpose()
+    {
         Ok(spec) => run_with_spec(args, spec.as_ref(), output),
         Err(exit) => exit,
     }
 }
 
 pub(super) fn selected_endpoints<'m>(
-    model: &'m Model,
+    spec: &'m LoadedSpec,
     selectors: &[String],
     args: &ConnectionArgs,
 ) -> Result<Vec<Endpoint<'m>>, String> {
-    let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, LocalSecrets::read()?);
-    Ok(endpoints(model, &nodes, &access::access(args, model, &nodes, &secrets)?))
+    let model = &spec.model;
+    let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, spec.secrets()?);
+    Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &secrets)?))
 }
 
-pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mut Output) -> Exit {
+pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, output: &mut Output) -> Exit {
     if args.time < Duration::from_millis(100) {
         return output.usage_error("`--for` must be at least 100ms");
     }
     let endpoints = match spec {
-        Some((model, _)) => selected_endpoints(model, &args.selectors, &args.access),
+        Some(spec) => selected_endpoints(spec, &args.selectors, &args.access),
         None => url::endpoints(&args.url, &args.access),
     };
     let endpoints = match endpoints {
@@ -106,17 +115,13 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, outp
         let progress = Progress::start("measuring", seconds, !args.watch && std::io::stderr().is_terminal());
         let nodes = measure(&endpoints, measure_options, || progress.step());
         progress.finish();
-        let deployments = analyze(&nodes, spec.map(|(model, _)| &**model), today());
+        let deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
         let report = AnalyzeReport {
-            name: spec.map_or("", |(model, _)| &model.name),
-            sources: spec.map_or(&no_sources, |(_, sources)| sources),
+            name: spec.map_or("", |spec| &spec.model.name),
+            sources: spec.map_or(&no_sources, |spec| &spec.compiled.sources),
             deployments: &deployments,
         };
-        let options = HumanOptions {
-            color: output.stdout_uses_color(),
-            width: output.terminal_width(),
-            verbose: !args.watch,
-        };
+        let options = HumanOptions { verbose: !args.watch, ..output.human_options() };
         let text = emit(&report, args.format, options);
         if args.watch {
             output.clear_screen();

@@ -36,6 +36,19 @@ pub(super) enum CliCommand {
     Import(super::import::ImportArgs),
     /// Render the files of every node
     Render(super::render::RenderArgs),
+    /// Make the hosts and servers match the spec, without losing a write
+    ///
+    /// Shows its plan and asks first. You can stop it at any time, and the next run continues. Exit codes: 0 done, 1 refused
+    /// or failed (with `--dry-run`: there are steps), 2 wrong usage, 3 a host is unreachable.
+    Apply(Box<super::apply::ApplyArgs>),
+    /// Make a replica the primary, without losing a write
+    ///
+    /// Exit codes: as for `apply`.
+    Failover(Box<super::apply::FailoverArgs>),
+    /// Run all servers of the spec on this machine, on loopback, with throw-away secrets
+    Up(super::up::LocalArgs),
+    /// Stop the servers of `up`, and delete their data
+    Down(super::up::LocalArgs),
     /// Compare running servers with the spec
     ///
     /// Changes nothing: docs/drift.md lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage,
@@ -188,6 +201,13 @@ pub(super) struct ConnectionArgs {
     /// How often to retry a refused connection
     #[arg(long, value_name = "NUMBER", default_value = "1")]
     pub(super) retries: u32,
+}
+
+impl Default for ConnectionArgs {
+    fn default() -> Self {
+        let matches = Self::augment_args(clap::Command::default()).get_matches_from([""]);
+        clap::FromArgMatches::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    }
 }
 
 /// A `--via` argument, which overrides the address at which nodes are reached.

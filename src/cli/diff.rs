@@ -9,9 +9,9 @@ use crate::change::{Diff, ImportedSide, diff};
 use crate::pipeline::clock::today;
 use crate::pipeline::compare::{CompareError, RenderedSpec, StackComparison};
 use crate::pipeline::input::Input;
-use crate::report;
 use crate::report::diff::{DiffFormat, DiffReport};
 use crate::servers::catalog::Release;
+use crate::{plan, report};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
@@ -66,6 +66,7 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
         (Ok(old), Ok(new)) => {
             return Ok(print_diff(
                 &diff(old.as_diff_side(), new.as_diff_side()),
+                &old,
                 &new,
                 &args.changes,
                 output,
@@ -81,12 +82,19 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
 
 pub(super) fn print_diff(
     diff: &Diff<'_>,
+    old: &RenderedSpec,
     new: &RenderedSpec,
     args: &ChangesArgs,
     output: &mut Output,
 ) -> Exit {
     print_report(
-        &DiffReport { diff, model: &new.model, sources: &new.sources, default_span: new.model.span },
+        &DiffReport {
+            diff,
+            steps: &plan::for_diff(&old.model, &new.model, diff),
+            model: &new.model,
+            sources: &new.sources,
+            default_span: new.model.span,
+        },
         args,
         output,
     )
@@ -100,7 +108,7 @@ pub(super) fn print_comparison(
     let ImportedSide { stack, model, .. } = &comparison.new;
     let default_span = stack.servers[0].declaration.span;
     print_report(
-        &DiffReport { diff: &comparison.diff(), model, sources: &stack.sources, default_span },
+        &DiffReport { diff: &comparison.diff(), steps: &[], model, sources: &stack.sources, default_span },
         args,
         output,
     )

@@ -5,7 +5,7 @@ mod baseline;
 mod via;
 
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::SystemTime;
 
 use self::baseline::Abort;
@@ -13,12 +13,9 @@ use super::args::{ConnectionArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
+use super::spec::LoadedSpec;
 use crate::change::DriftTotals;
-use crate::check::Checked;
-use crate::diagnostic::Sources;
-use crate::files::LocalSecrets;
 use crate::live::select;
-use crate::model::Model;
 use crate::pipeline::clock::today;
 use crate::pipeline::drift::{DriftOptions, detect};
 use crate::report;
@@ -61,6 +58,10 @@ pub(super) struct DriftArgs {
     #[arg(long, value_name = "DIR", value_parser = super::args::direct_path)]
     files: Option<PathBuf>,
 
+    /// Check the servers that `up` has started on this machine
+    #[arg(long)]
+    local: bool,
+
     #[command(flatten)]
     file_access: FileAccessArgs,
 
@@ -69,50 +70,25 @@ pub(super) struct DriftArgs {
 }
 
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
-    match compile_checked(&args.spec, &args.file_access, output) {
+    match LoadedSpec::for_reading(&args.spec, &args.file_access, args.local, output) {
         Ok(spec) => run_with_spec(args, &spec, output),
         Err(exit) => exit,
     }
 }
 
-/// A spec without errors, and its source files.
-pub(super) type CheckedSpec = (Checked<Model>, Sources);
-
-/// Compiles a spec, or prints its errors. Lint findings alone do not make it fail, and nothing is printed on success.
-pub(super) fn compile_checked(
-    path: &Path,
-    file_access: &FileAccessArgs,
-    output: &mut Output,
-) -> Result<CheckedSpec, Exit> {
-    let mut compiled = file_access.compile_spec(path);
-    if let Some(model) = compiled.take_checked_model() {
-        return Ok((model, compiled.sources));
-    }
-    output.print_diagnostics(&compiled);
-    if compiled.unreadable {
-        return Err(Exit::Usage);
-    }
-    output.eprint("no server was checked: fix the errors in the spec first\n");
-    Err(Exit::Findings)
-}
-
-pub(super) fn run_with_spec(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
-    match compare(args, model, sources, output) {
+pub(super) fn run_with_spec(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Exit {
+    match compare(args, spec, output) {
         Ok(exit) | Err(Abort::Reported(exit)) => exit,
         Err(Abort::Usage(message)) => output.usage_error(&message),
     }
 }
 
 /// Queries the servers and prints the report. Usage errors are detected before connecting.
-fn compare(
-    args: &DriftArgs,
-    model: &Checked<Model>,
-    sources: &Sources,
-    output: &mut Output,
-) -> Result<Exit, Abort> {
+fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<Exit, Abort> {
+    let (model, sources) = (&spec.model, &spec.compiled.sources);
     let selected = select::nodes(model, &args.selectors)?;
-    let secrets = LocalSecrets::read()?;
-    let access = access::access(&args.access, model, &selected, &secrets)?;
+    let secrets = spec.secrets()?;
+    let access = access::access(&args.access, spec, &selected, &secrets)?;
     if let Some(dir) = args.files.as_ref().filter(|dir| !dir.is_dir()) {
         return Err(Abort::Usage(format!("there is no folder {}", dir.display())));
     }
@@ -138,14 +114,11 @@ fn compare(
             sources: &baseline.sources,
             diagnostics: &drift.baseline_warnings,
         }),
+        steps: &drift.steps,
         deny_expected,
         queried_at,
     };
-    let options = HumanOptions {
-        color: output.stdout_uses_color(),
-        width: output.terminal_width(),
-        verbose: args.verbose,
-    };
+    let options = HumanOptions { verbose: args.verbose, ..output.human_options() };
     let totals = DriftTotals::new(&drift.nodes, deny_expected);
     if let Some(path) = &args.write_baseline {
         output.print(report::drift::render_unchecked(&report, options));

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::analyze::selected_endpoints;
 use super::args::{ConnectionArgs, FileAccessArgs};
-use super::drift::compile_checked;
 use super::exit::Exit;
 use super::output::Output;
+use super::spec::LoadedSpec;
 use crate::analyze::analyze;
 use crate::pipeline::clock::today;
 use crate::pipeline::measure::{MeasureOptions, measure};
@@ -35,7 +35,7 @@ pub(super) struct GraphArgs {
 }
 
 pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
-    let (model, _) = match compile_checked(&args.spec, &args.file_access, output) {
+    let spec = match LoadedSpec::for_reading(&args.spec, &args.file_access, false, output) {
         Ok(spec) => spec,
         Err(exit) => return exit,
     };
@@ -46,11 +46,11 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };
-    let nodes = match args.live.then(|| selected_endpoints(&model, &[], &args.access)) {
+    let nodes = match args.live.then(|| selected_endpoints(&spec, &[], &args.access)) {
         Some(Ok(endpoints)) => measure(&endpoints, options, || ()),
         Some(Err(error)) => return output.usage_error(&error),
         None => Vec::new(),
     };
-    output.print(draw(&model, &analyze(&nodes, Some(&model), today()), args.format));
+    output.print(draw(&spec.model, &analyze(&nodes, Some(&spec.model), today()), args.format));
     Exit::Clean
 }

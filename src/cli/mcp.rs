@@ -16,9 +16,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::args::{Cli, CliCommand, ConnectionArgs, FileAccessArgs, canonical_path};
-use super::drift::{self, CheckedSpec};
+use super::drift;
 use super::exit::Exit;
 use super::output::Output;
+use super::spec::LoadedSpec;
 use super::{analyze, dispatch};
 use crate::files::reject_checkout_symlinks;
 
@@ -37,8 +38,10 @@ pub(super) struct McpArgs {
 }
 
 pub(super) fn run(args: &McpArgs, output: &mut Output) -> Exit {
-    let live =
-        args.live.as_ref().map(|path| drift::compile_checked(path, &FileAccessArgs::default(), output));
+    let live = args
+        .live
+        .as_ref()
+        .map(|path| LoadedSpec::for_reading(path, &FileAccessArgs::default(), false, output));
     match live.transpose().map(|live| serve(args, live)) {
         Ok(Ok(())) => Exit::Clean,
         Ok(Err(error)) => output.usage_error(&error.to_string()),
@@ -46,7 +49,7 @@ pub(super) fn run(args: &McpArgs, output: &mut Output) -> Exit {
     }
 }
 
-fn serve(args: &McpArgs, live: Option<CheckedSpec>) -> Result<(), Box<dyn Error>> {
+fn serve(args: &McpArgs, live: Option<LoadedSpec>) -> Result<(), Box<dyn Error>> {
     let mut access = args.access.clone();
     for path in access.file_paths_mut() {
         *path = std::path::absolute(&path)?;
@@ -137,7 +140,7 @@ impl Tool {
 
 struct Tools {
     by_name: BTreeMap<String, Tool>,
-    live_spec: Option<CheckedSpec>,
+    live_spec: Option<LoadedSpec>,
     connection_args: ConnectionArgs,
 }
 

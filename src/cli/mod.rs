@@ -2,6 +2,7 @@
 //! `pipeline`, and all printing goes through `output`.
 
 mod analyze;
+mod apply;
 mod args;
 mod catalog;
 mod check;
@@ -23,6 +24,8 @@ mod place;
 mod progress;
 mod render;
 mod schema;
+mod spec;
+mod up;
 mod upgrade;
 mod why;
 
@@ -57,6 +60,10 @@ fn dispatch(command: args::CliCommand, output: &mut Output) -> exit::Exit {
         args::CliCommand::Check(args) => check::run(&args, output),
         args::CliCommand::Import(args) => import::run(&args, output),
         args::CliCommand::Render(args) => render::run(&args, output),
+        args::CliCommand::Apply(args) => apply::apply(&args, output),
+        args::CliCommand::Failover(args) => apply::failover(&args, output),
+        args::CliCommand::Up(args) => up::up(&args, output),
+        args::CliCommand::Down(args) => up::down(&args, output),
         args::CliCommand::Drift(args) => drift::run(&args, output),
         args::CliCommand::Analyze(args) => analyze::run(&args, output),
         args::CliCommand::Graph(args) => graph::run(&args, output),

@@ -12,6 +12,7 @@ use rustix::fs::{FileType, fstat};
 use super::exit::Exit;
 use crate::escape::{has_ci_command, sanitize_output};
 use crate::pipeline::Compiled;
+use crate::report::drift::HumanOptions;
 use crate::report::{self, PrintOptions};
 
 /// Standard output and error of one run.
@@ -71,6 +72,10 @@ impl Output {
             return None;
         }
         terminal_size::terminal_size().map(|(width, _)| usize::from(width.0))
+    }
+
+    pub(super) fn human_options(&self) -> HumanOptions {
+        HumanOptions { color: self.stdout_uses_color(), width: self.terminal_width(), verbose: false }
     }
 
     /// Prints sanitized text to standard output.

@@ -54,7 +54,16 @@ fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError
         let mut preview = request.preview(&input, today())?;
         let diagnostics = std::mem::take(&mut preview.diagnostics);
         let diff = Diff { diagnostics, ..preview.diff() };
-        (print_diff(&diff, &preview.new, &args.changes, output), Ok(preview.edited_files))
+        (
+            print_diff(
+                &diff,
+                preview.old.as_ref().unwrap_or(&preview.new),
+                &preview.new,
+                &args.changes,
+                output,
+            ),
+            Ok(preview.edited_files),
+        )
     } else {
         let comparison = request.preview_stack(&input.stack, today())?;
         (print_comparison(&comparison, &args.changes, output), comparison.retagged_files())

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{read_cli_file, read_unconfined, write_atomic};
 use crate::render::{Secret, SecretSource};
@@ -18,6 +18,8 @@ const GROUP_AND_OTHER_READ_WRITE: u32 = 0o066;
 pub(crate) struct LocalSecrets {
     /// The variables of the secrets file.
     variables: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// If set, it has a file for each variable, and the environment is ignored.
+    dir: Option<PathBuf>,
 }
 
 impl LocalSecrets {
@@ -29,6 +31,10 @@ impl LocalSecrets {
         Self::from_file(Path::new(&path)).map_err(|error| {
             format!("cannot use {}, which {SECRETS_FILE_VARIABLE} names: {error}", path.display())
         })
+    }
+
+    pub(crate) fn in_dir(dir: PathBuf) -> Self {
+        LocalSecrets { dir: Some(dir), ..Self::default() }
     }
 
     /// Parses `NAME=value` lines. Values are never quoted, and the last line for a name wins.
@@ -54,7 +60,7 @@ impl LocalSecrets {
             let name = String::from_utf8_lossy(name);
             return Err(format!("{name} ends with a carriage return; save the file with Unix line endings"));
         }
-        Ok(LocalSecrets { variables })
+        Ok(LocalSecrets { variables, dir: None })
     }
 }
 
@@ -69,13 +75,14 @@ pub(crate) fn write_secrets(path: &Path, variables: &[(&str, &[u8])]) -> Result<
 
 impl SecretSource for LocalSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
-        match reference {
-            SecretRef::Env(name) => {
+        match (reference, &self.dir) {
+            (SecretRef::Env(name), Some(dir)) => read_unconfined(&dir.join(name)).ok().map(Secret),
+            (SecretRef::Env(name), None) => {
                 let value =
                     std::env::var_os(name).map(OsStringExt::into_vec).filter(|value| !value.is_empty());
                 value.or_else(|| self.variables.get(name.as_bytes()).cloned()).map(Secret)
             }
-            SecretRef::File(path) => {
+            (SecretRef::File(path), _) => {
                 let mut bytes = read_unconfined(Path::new(path)).ok()?;
                 bytes.pop_if(|byte| *byte == b'\n');
                 Some(Secret(bytes))

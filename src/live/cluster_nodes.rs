@@ -15,6 +15,9 @@ pub struct ClusterNode {
     pub flags: Vec<String>,
     /// The ID of its primary, if it is a replica.
     pub primary_id: Option<String>,
+    pub epoch: u64,
+    /// Whether the node that reports this line has a bus connection to it.
+    pub is_connected: bool,
     pub slots: Vec<SlotRange>,
     /// Slots that it is migrating or importing.
     pub open_slots: Vec<OpenSlot>,
@@ -54,10 +57,8 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
     let (host, port) = address.split('@').next()?.rsplit_once(':')?;
     let flags: Vec<String> = words.next()?.split(',').map(str::to_owned).collect();
     let primary_id = words.next()?;
-    // Skip the `ping-sent`, `pong-recv`, `config-epoch` and `link-state` columns.
-    for _ in 0..4 {
-        words.next()?;
-    }
+    // After the `ping-sent` and `pong-recv` columns.
+    let (epoch, is_connected) = (words.nth(2)?.parse().ok()?, words.next()? == "connected");
     let (mut slots, mut open_slots) = (Vec::new(), Vec::new());
     for word in words {
         match word.strip_prefix('[') {
@@ -71,6 +72,8 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
         port: port.parse().ok()?,
         flags,
         primary_id: (primary_id != "-").then(|| primary_id.to_owned()),
+        epoch,
+        is_connected,
         slots,
         open_slots,
     })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ::redis::aio::AsyncStream;
 use ::redis::{Pipeline, RedisError, Value, parse_redis_value_async};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, Take, WriteHalf, split};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::{TcpStream, UnixStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -62,7 +62,7 @@ impl Connection {
         let deadline = Instant::now() + timeouts.connect;
         let mut retries = timeouts.retries;
         let tcp = loop {
-            match connect(&server.address, deadline).await {
+            match open_stream(server, deadline).await {
                 Ok(stream) => break stream,
                 Err(error) if is_transient(&error) && retries > 0 => {
                     retries -= 1;
@@ -71,10 +71,8 @@ impl Connection {
                 Err(error) => return Err(Error::NoConnection(crate::diagnostic::io_error_message(&error))),
             }
         };
-        // Requests are written in one piece, so Nagle's algorithm would only add delay.
-        let _ = tcp.set_nodelay(true);
         let (stream, certificate): (Stream, _) = match &server.tls {
-            None => (Box::new(tcp), None),
+            None => (tcp, None),
             Some(client) => {
                 let handshake = handshake(client, &server.address, tcp);
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
@@ -168,13 +166,28 @@ impl Connection {
 
     /// Servers that do not know AUTH (it was renamed, or they are not Redis) echo its arguments in their error.
     pub(super) fn redact_password(&self, message: &str) -> String {
-        let message = message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ',']);
+        let message = without_echo(message);
         if self.password.is_empty() {
             message.to_owned()
         } else {
             message.replace(&self.password, "•••")
         }
     }
+}
+
+/// An error reply without the arguments that it repeats.
+pub(super) fn without_echo(message: &str) -> &str {
+    message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ','])
+}
+
+async fn open_stream(server: &ConnectOptions, deadline: Instant) -> io::Result<Stream> {
+    if let Some(socket) = &server.tunnel {
+        return Ok(Box::new(UnixStream::connect(socket).await?));
+    }
+    let stream = connect(&server.address, deadline).await?;
+    // Requests are written in one piece, so Nagle's algorithm would only add delay.
+    let _ = stream.set_nodelay(true);
+    Ok(Box::new(stream))
 }
 
 /// Tries each address of the host, giving each an equal share of the remaining time.
@@ -198,8 +211,8 @@ async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> 
 async fn handshake(
     client: &TlsClient,
     address: &Address,
-    stream: TcpStream,
-) -> Result<TlsStream<TcpStream>, Error> {
+    stream: Stream,
+) -> Result<TlsStream<Stream>, Error> {
     let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {

@@ -14,7 +14,7 @@ use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::server_state::{InfoFields, ServerState, observe_server};
 use super::tls::{PeerCertificate, TlsClient, TlsSettings};
-use super::{Address, Error, Protocol};
+use super::{Address, Error, Identity, Protocol};
 use crate::diagnostic::Spanned;
 use crate::model::{AnyNode, Model, Node, Setting, SettingValue, Topology, hidden_directives};
 use crate::render::SecretSource;
@@ -42,6 +42,15 @@ impl NodeState {
         }
     }
 
+    pub(crate) fn identity(&self) -> Option<&Identity> {
+        match self {
+            NodeState::Server(state) => Some(&state.identity),
+            NodeState::Sentinel(state) => Some(&state.identity),
+            NodeState::Memcached(state) => Some(&state.identity),
+            NodeState::Unknown(_) => None,
+        }
+    }
+
     pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
         match self {
             NodeState::Server(state) => state.certificate.as_ref(),
@@ -56,6 +65,8 @@ impl NodeState {
 pub struct FleetAccess<'a> {
     /// A login to use instead of the one in the spec.
     pub login: Option<LoginOverride>,
+    /// Whether to log in as a user who may change the server, unless `login` is set.
+    pub as_admin: bool,
     /// TLS settings from the command line. Missing ones are read from the files that the spec names, if they exist
     /// locally.
     pub tls: TlsSettings,
@@ -93,7 +104,9 @@ pub fn observe<'m>(
 ) -> Vec<(AnyNode<'m>, NodeState)> {
     let targets = nodes.iter().zip(connect_options(model, nodes, access));
     let states = run_concurrently(targets, access.concurrency, async |(node, server)| {
-        let state = async { observe_node(model, node, &server?, access).await }.await;
+        let state =
+            async { observe_node(model, node, &server?, access.timeouts, access.without_napi_ids).await }
+                .await;
         on_done();
         state
     });
@@ -118,6 +131,7 @@ pub(crate) fn connect_options(
         let route = ConnectionDetails::new(model, node, access);
         Ok(ConnectOptions {
             address: route.connect_address(),
+            tunnel: None,
             login: route.login.as_ref().and_then(|source| source.resolve_credentials(access)),
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
@@ -147,13 +161,13 @@ pub(crate) fn run_concurrently<I, T>(
     results
 }
 
-async fn observe_node(
+pub(crate) async fn observe_node(
     model: &Model,
     node: &AnyNode<'_>,
     server: &ConnectOptions,
-    access: &FleetAccess<'_>,
+    timeouts: Timeouts,
+    without_napi_ids: bool,
 ) -> Result<NodeState, Error> {
-    let timeouts = access.timeouts;
     match node {
         AnyNode::Server(deployment, _) => {
             let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -169,7 +183,7 @@ async fn observe_node(
             Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
         AnyNode::Memcached(..) => {
-            let state = observe_memcached(server, access.without_napi_ids, timeouts).await?;
+            let state = observe_memcached(server, without_napi_ids, timeouts).await?;
             Ok(NodeState::Memcached(Box::new(state)))
         }
     }

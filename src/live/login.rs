@@ -68,6 +68,8 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
     if from_cli.is_some_and(|from_cli| from_cli.password.is_some()) {
         return LoginSource { user, password: PasswordSource::Override };
     }
+    let admin = deployment.admin().filter(|_| access.as_admin).map(|admin| admin.name.value.clone());
+    let user = user.or(admin);
     if let (None, Some(observer)) = (&user, &deployment.observer) {
         return LoginSource::from_observer(observer, access);
     }
@@ -93,7 +95,8 @@ fn sentinel_login(
         let user = from_cli.user.clone().filter(|_| users);
         return Some(LoginSource { user, password: PasswordSource::Override });
     }
-    let use_default_user = from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
+    let use_default_user =
+        access.as_admin || from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
     if let Some(observer) = sentinel_set.observer.as_ref().filter(|_| !use_default_user) {
         return Some(LoginSource::from_observer(observer, access));
     }

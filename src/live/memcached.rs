@@ -68,7 +68,11 @@ pub struct MemcachedClient(BlockingConnection);
 
 impl MemcachedClient {
     pub fn connect(address: &Address) -> Result<Self, ClientError> {
-        BlockingConnection::open(&ConnectOptions::new(address)).map(MemcachedClient)
+        Self::open(&ConnectOptions::new(address))
+    }
+
+    pub(crate) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
+        BlockingConnection::open(server).map(MemcachedClient)
     }
 
     /// Sends a command that has a one-line reply.

@@ -31,7 +31,7 @@ pub use connection::Timeouts;
 pub(crate) use discover::{detect_and_observe, discover_sentinels, reported_peers};
 pub use error::{Error, ErrorKind};
 pub use fleet::{FleetAccess, LoginOverride, NodeState, observe};
-pub(crate) use fleet::{connect_options, declared_address, renamed_commands, run_concurrently};
+pub(crate) use fleet::{connect_options, declared_address, observe_node, renamed_commands, run_concurrently};
 pub(crate) use identity::Identity;
 pub use keys::{KeySample, sample};
 pub(crate) use keys::{SampledKey, hot_keys, start_hot_key_tracking};

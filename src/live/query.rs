@@ -1,6 +1,7 @@
 //! Sends the login and all requests to a server in one pipeline, so they take one round trip.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
 
@@ -21,6 +22,8 @@ pub struct Credentials {
 #[derive(Debug, Clone)]
 pub struct ConnectOptions {
     pub address: Address,
+    /// A Unix socket that leads to `address`.
+    pub tunnel: Option<PathBuf>,
     pub login: Option<Credentials>,
     pub tls: Option<TlsClient>,
     /// The `rename-command` map, keyed by the lowercase original name. An empty value means disabled.
@@ -137,7 +140,23 @@ pub(super) fn classify_reply(
 impl ConnectOptions {
     /// A server without a login or TLS.
     pub fn new(address: &Address) -> Self {
-        ConnectOptions { address: address.clone(), login: None, tls: None, renamed_commands: BTreeMap::new() }
+        ConnectOptions {
+            address: address.clone(),
+            tunnel: None,
+            login: None,
+            tls: None,
+            renamed_commands: BTreeMap::new(),
+        }
+    }
+
+    /// The same options for another server.
+    pub(crate) fn at(&self, host: &str, port: u16) -> Self {
+        let tls = self.tls.clone().map(|tls| tls.renamed(&self.address.host, host));
+        ConnectOptions {
+            address: Address { host: host.to_owned(), port, ..self.address },
+            tls,
+            ..self.clone()
+        }
     }
 
     /// Starts a command, honoring `rename-command`. `None` if it is disabled.

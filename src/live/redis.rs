@@ -2,36 +2,56 @@
 
 use std::collections::BTreeMap;
 
-use ::redis::{Cmd, Pipeline, Value};
+use ::redis::{Pipeline, Value};
 
 use super::blocking::BlockingConnection;
+use super::connection::without_echo;
 pub use super::query::Credentials;
 use super::query::{ConnectOptions, log_in_and_query, parse_info_fields};
-use super::{Address, ClientError, Error, Identity};
+use super::{Address, ClientError, Error, Identity, TIMEOUT, Timeouts};
 
-pub struct RedisClient(BlockingConnection);
+pub struct RedisClient {
+    connection: BlockingConnection,
+    server: ConnectOptions,
+}
 
 impl RedisClient {
     pub fn connect(address: &Address, login: Option<&Credentials>) -> Result<Self, ClientError> {
         let server = ConnectOptions { login: login.cloned(), ..ConnectOptions::new(address) };
-        let mut connection = BlockingConnection::open(&server)?;
+        Self::open(server, Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 })
+    }
+
+    pub(crate) fn open(server: ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
+        let mut connection = BlockingConnection::with_timeouts(&server, timeouts)?;
         connection.block_on(async |connection| log_in_and_query(connection, &server, &[]).await)?;
-        Ok(RedisClient(connection))
+        Ok(RedisClient { connection, server })
     }
 
     pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {
-        let mut command = Cmd::new();
-        for argument in arguments {
-            command.arg(argument.as_ref());
+        self.pipeline([arguments])?.pop().ok_or(ClientError::Malformed("a command"))
+    }
+
+    /// Sends all commands at once, under the names that `rename-command` gives them. The server runs each of them, even
+    /// after one has failed. Returns the first error.
+    pub(crate) fn pipeline<A: AsRef<[u8]>>(
+        &mut self,
+        commands: impl IntoIterator<Item = impl AsRef<[A]>>,
+    ) -> Result<Vec<Value>, ClientError> {
+        let mut pipeline = Pipeline::new();
+        for words in commands {
+            let Some((name, arguments)) = words.as_ref().split_first() else { continue };
+            let name = String::from_utf8_lossy(name.as_ref());
+            let disabled = || ClientError::Rejected(format!("{name} is disabled by `rename-command`"));
+            let mut command = self.server.command(&name).ok_or_else(disabled)?;
+            for argument in arguments {
+                command.arg(argument.as_ref());
+            }
+            pipeline.add_command(command);
         }
-        let mut commands = Pipeline::new();
-        commands.add_command(command);
-        let reply = self.0.block_on(async |connection| {
-            connection.query(&commands).await.pop().unwrap_or(Err(Error::Timeout))
-        });
-        match reply? {
+        let replies = self.connection.block_on(async |connection| Ok(connection.query(&pipeline).await))?;
+        let check = |reply: Result<Value, Error>| match reply? {
             Value::ServerError(error) => {
-                let message = error.details().unwrap_or_default();
+                let message = without_echo(error.details().unwrap_or_default());
                 // The generic `ERR` prefix adds no information.
                 let code = Some(error.code()).filter(|code| *code != "ERR");
                 Err(ClientError::Rejected(
@@ -39,7 +59,8 @@ impl RedisClient {
                 ))
             }
             value => Ok(value),
-        }
+        };
+        replies.into_iter().map(check).collect()
     }
 
     /// Runs a command and flattens its reply into strings.

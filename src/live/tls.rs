@@ -88,6 +88,11 @@ impl TlsClient {
         TlsClient { name: self.name.or_else(|| Some(host.to_owned())), ..self }
     }
 
+    /// Verifies certificates against `new`, if it did against `old`.
+    pub(super) fn renamed(self, old: &str, new: &str) -> Self {
+        TlsClient { name: self.name.map(|name| if name == old { new.to_owned() } else { name }), ..self }
+    }
+
     /// The name for SNI and verification.
     pub(super) fn server_name(&self, host: &str) -> Result<ServerName<'static>, Error> {
         let name = self.name.as_deref().unwrap_or(host);

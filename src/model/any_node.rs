@@ -4,6 +4,8 @@ use crate::diagnostic::{Owner, Spanned, closest_match};
 use crate::servers::catalog::Target;
 use crate::spec::TlsSpec;
 
+use super::effective_config::EffectiveConfig;
+use super::service::Service;
 use super::settings::Setting;
 use super::topology::{Deployment, HostId, Memcached, Model, Node, NodeId, Sentinel, SentinelSet};
 
@@ -81,6 +83,29 @@ impl<'m> AnyNode<'m> {
             AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.target,
             AnyNode::Memcached(deployment, _) => &deployment.target,
         }
+    }
+
+    pub(crate) fn service(&self) -> &'m Service {
+        match self {
+            AnyNode::Server(deployment, _) => &deployment.service,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.service,
+            AnyNode::Memcached(deployment, _) => &deployment.service,
+        }
+    }
+
+    /// `None` for memcached.
+    pub(crate) fn config(&self) -> Option<EffectiveConfig<'m>> {
+        match *self {
+            AnyNode::Server(deployment, node) => Some(EffectiveConfig::for_server(deployment, node)),
+            AnyNode::Sentinel(sentinel_set, node) => Some(EffectiveConfig::for_sentinel(sentinel_set, node)),
+            AnyNode::Memcached(..) => None,
+        }
+    }
+
+    /// The ports that it accepts clients on, starting with [`Node::port`].
+    pub(crate) fn ports(&self) -> Vec<u16> {
+        let tls = Some(self.client_port()).filter(|port| *port != self.node().port);
+        std::iter::once(self.node().port).chain(tls).collect()
     }
 
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.

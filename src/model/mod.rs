@@ -27,6 +27,7 @@ pub(crate) use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, Se
 pub(crate) use keyspace::{Application, Grant, Keyspace, Tag, estimate_memory, identifier};
 pub use lower::lower;
 pub use origin::{Derivation, Origin};
+pub(crate) use placement::slots::SLOT_COUNT;
 pub(crate) use service::Service;
 pub use settings::{Setting, SettingValue, Settings};
 pub use topology::{

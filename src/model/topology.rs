@@ -65,6 +65,11 @@ impl Model {
         self.deployments.iter().filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
     }
 
+    pub(crate) fn sentinels_of(&self, deployment: &Deployment) -> Option<&SentinelSet> {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+        self.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value)
+    }
+
     /// The deployments that a sentinel set monitors, each with the index of its initial primary.
     pub(crate) fn monitored_deployments(
         &self,
@@ -120,6 +125,17 @@ impl fmt::Display for NodeId {
         f.write_str(&self.0)
     }
 }
+
+/// Commands of each kind that `apply` sends.
+const ADMIN_COMMANDS: [(&str, Option<&str>); 7] = [
+    ("acl", Some("setuser")),
+    ("client", Some("kill")),
+    ("cluster", Some("setslot")),
+    ("config", Some("set")),
+    ("info", None),
+    ("migrate", None),
+    ("replicaof", None),
+];
 
 /// A deployment of Redis or Valkey.
 #[derive(Debug, Clone)]
@@ -250,6 +266,19 @@ impl Deployment {
         self.users.iter().find(|user| user.name.value == name)
     }
 
+    /// The declared user that `apply` logs in as: one with all commands and keys, preferably named `admin`.
+    pub(crate) fn admin(&self) -> Option<&User> {
+        let is_admin = |user: &&User| {
+            let Permissions { enabled, nopass, root, .. } = self.permissions(user);
+            let may_run = |(command, subcommand): &(&str, Option<&str>)| root.allows(command, *subcommand);
+            *enabled
+                && (*nopass || user.plain_password().is_some())
+                && root.all_keys
+                && ADMIN_COMMANDS.iter().all(may_run)
+        };
+        self.users.iter().filter(is_admin).min_by_key(|user| user.name.value != "admin")
+    }
+
     pub fn node(&self, name: &str) -> Option<&Node> {
         self.nodes.iter().find(|node| node.id.0 == name)
     }
@@ -327,6 +356,13 @@ pub struct Shard {
     pub slots: Slots,
 }
 
+impl Shard {
+    /// The initial primary, followed by its replicas.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = usize> {
+        std::iter::once(self.primary).chain(self.replicas.iter().copied())
+    }
+}
+
 /// A node's position in its cluster when the cluster is created.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ShardMember<'d> {
@@ -345,6 +381,31 @@ pub struct Slots(pub Vec<SlotRange>);
 pub struct SlotRange {
     pub first: u16,
     pub last: u16,
+}
+
+impl Slots {
+    pub(crate) fn contains(&self, slot: u16) -> bool {
+        let index = self.0.partition_point(|range| range.last < slot);
+        self.0.get(index).is_some_and(|range| range.first <= slot)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = u16> {
+        self.0.iter().flat_map(|range| range.first..=range.last)
+    }
+}
+
+impl FromIterator<u16> for Slots {
+    /// The slots must be in ascending order.
+    fn from_iter<I: IntoIterator<Item = u16>>(slots: I) -> Self {
+        let mut ranges: Vec<SlotRange> = Vec::new();
+        for slot in slots {
+            match ranges.last_mut() {
+                Some(range) if range.last + 1 == slot => range.last = slot,
+                _ => ranges.push(SlotRange { first: slot, last: slot }),
+            }
+        }
+        Slots(ranges)
+    }
 }
 
 impl fmt::Display for Slots {

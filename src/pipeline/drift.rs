@@ -8,6 +8,7 @@ use crate::diagnostic::Diagnostic;
 use crate::files::ConfinedReader;
 use crate::live::{self, ConnectionDetails, FleetAccess};
 use crate::model::{AnyNode, Model};
+use crate::plan::{self, Step};
 use crate::spec::Date;
 
 #[derive(Clone, Copy)]
@@ -25,6 +26,8 @@ pub(crate) struct Drift<'m> {
     pub(crate) version_warnings: Vec<Diagnostic>,
     /// Their spans point into the baseline, not the spec.
     pub(crate) baseline_warnings: Vec<Diagnostic>,
+    /// What `apply` would do about the differences.
+    pub(crate) steps: Vec<Step>,
 }
 
 /// Queries the selected nodes and compares them with the model. Calls `on_done` as each node finishes.
@@ -45,6 +48,7 @@ pub(crate) fn detect<'m>(
         DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
     Drift {
+        steps: plan::for_drift(model, &states, &nodes),
         baseline_warnings: baseline
             .map(|baseline| baseline.apply(model, &mut nodes, today))
             .unwrap_or_default(),

@@ -52,6 +52,10 @@ impl Input {
         Ok(self)
     }
 
+    pub(super) fn name(&self) -> &Path {
+        &self.name
+    }
+
     pub(crate) fn is_spec(&self) -> bool {
         self.stack.servers.is_empty()
     }

@@ -1,4 +1,4 @@
-//! bootstrap.sh, which brings servers into the declared topology, and move-slots.sh, which moves the slots of a cluster.
+//! bootstrap.sh, which brings new servers into the declared topology.
 
 use crate::model::{Deployment, Topology};
 use crate::servers::catalog::Engine;
@@ -10,34 +10,18 @@ use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::{cluster_script, replicas_script};
 
-/// Adds the scripts of a cluster or a replicated deployment.
+/// Adds the script of a cluster or a replicated deployment.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    match &deployment.topology {
-        Topology::Standalone => {}
-        Topology::Cluster { shards } => {
-            for (file, template) in
-                [("bootstrap.sh", "bootstrap-cluster.sh.j2"), ("move-slots.sh", "move-slots.sh.j2")]
-            {
-                let text = cluster_script::script(renderer, deployment, shards, template);
-                add(renderer, deployment, file, text);
-            }
+    let text = match &deployment.topology {
+        Topology::Cluster { shards } => cluster_script::script(renderer, deployment, shards),
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. }
+            if deployment.has_replicas() =>
+        {
+            replicas_script::script(renderer, deployment, *primary)
         }
-        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            if deployment.nodes.len() > 1 {
-                let text = replicas_script::script(renderer, deployment, *primary);
-                add(renderer, deployment, "bootstrap.sh", text);
-            }
-        }
-    }
-}
-
-fn add(
-    renderer: &mut Renderer<'_>,
-    deployment: &Deployment,
-    file: &'static str,
-    text: Result<String, RenderErrorKind>,
-) {
-    let location = FileLocation { dir: &deployment.name, node: None, file };
+        _ => return,
+    };
+    let location = FileLocation { dir: &deployment.name, node: None, file: "bootstrap.sh" };
     match text {
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());

@@ -1,17 +1,16 @@
-//! The scripts that form a cluster and move its slots.
+//! The script that forms a cluster.
 
 use serde::Serialize;
 
 use crate::escape::comment_text;
-use crate::model::{Deployment, Derivation, Shard, Slots};
-use crate::servers::catalog::acl;
+use crate::model::{Deployment, Shard, Slots};
 
 use super::bootstrap::{case_arm, client_binary, quote_for_assignment, tls_only};
 use super::endpoint::meet_address;
 use super::error::RenderErrorKind;
 use super::renderer::Renderer;
 
-/// The context of `bootstrap-cluster.sh.j2` and `move-slots.sh.j2`.
+/// The context of `bootstrap-cluster.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct ClusterScript<'a> {
     spec: &'a str,
@@ -26,11 +25,6 @@ struct ClusterScript<'a> {
     arms: String,
     /// Whether any node has a host name, which must be resolved for `CLUSTER MEET`.
     names: bool,
-    /// The subcommand of CLUSTER that moves whole slots: `migrateslots` or `migration`. Empty if a version of the
-    /// deployment has neither.
-    migration: &'a str,
-    /// The user that replicas log in as, quoted for sh; empty if that is the default user.
-    replication_user: String,
 }
 
 /// Writes a script. Nodes are numbered from 1: every shard's initial primary, then every shard's replicas.
@@ -38,15 +32,15 @@ pub(super) fn script(
     renderer: &Renderer<'_>,
     deployment: &Deployment,
     shards: &[Shard],
-    template: &str,
 ) -> Result<String, RenderErrorKind> {
     let mut shards: Vec<&Shard> = shards.iter().collect();
     shards.sort_by_key(|shard| shard.id);
-    let primaries = shards.iter().map(|shard| (*shard, shard.primary));
-    let replicas =
-        shards.iter().flat_map(|shard| shard.replicas.iter().map(move |replica| (*shard, *replica)));
+    let primaries = shards.iter().map(|shard| (shard.primary, format_slots(&shard.slots), String::new()));
+    let replicas = shards.iter().zip(1_usize..).flat_map(|(shard, primary)| {
+        shard.replicas.iter().map(move |replica| (*replica, String::new(), primary.to_string()))
+    });
     let (mut arms, mut nodes, mut names) = (String::new(), 0, false);
-    for (shard, index) in primaries.chain(replicas) {
+    for (index, slots, primary) in primaries.chain(replicas) {
         let Some(node) = deployment.nodes.get(index) else { continue };
         nodes += 1;
         let host = renderer.model.host(node.host);
@@ -63,13 +57,11 @@ pub(super) fn script(
                 ("meet_host", meet_host),
                 ("meet_port", &number(meet.port)),
                 ("meet_bus", &meet.bus_port.map(number).unwrap_or_default()),
-                ("shard", &number(shard.id.0)),
-                ("slots", &format_slots(&shard.slots)),
+                ("slots", &slots),
+                ("primary", &primary),
             ],
         )?);
     }
-    let replication_user =
-        deployment.users.iter().find(|user| user.derived_from == Some(Derivation::Replication));
     let data = ClusterScript {
         spec: &comment_text(&renderer.model.name),
         deployment: &comment_text(&deployment.name),
@@ -79,20 +71,8 @@ pub(super) fn script(
         nodes,
         arms,
         names,
-        migration: migration_subcommand(deployment),
-        replication_user: replication_user
-            .map_or(Ok(String::new()), |user| quote_for_assignment(&user.name.value))?,
     };
-    renderer.templates.render(template, data)
-}
-
-fn migration_subcommand(deployment: &Deployment) -> &'static str {
-    let target = &deployment.target;
-    let is_supported = |sub: &&str| {
-        acl::command(target.engine, "cluster", Some(sub))
-            .is_some_and(|command| command.at(target.versions.first).is_some())
-    };
-    ["migrateslots", "migration"].into_iter().find(is_supported).unwrap_or_default()
+    renderer.templates.render("bootstrap-cluster.sh.j2", data)
 }
 
 /// Slots as CLUSTER NODES prints them.

@@ -53,8 +53,8 @@ fn service_type_depends_on_supervised_and_daemonize() {
     assert_eq!(unit_lines(without_systemd, &keys), ["Type=exec"]);
     assert_eq!(unit_lines("config.daemonize = true\n", &keys), ["Type=forking", "TimeoutStartSec=infinity"]);
     let pidfile = "config.daemonize = true\nconfig.pidfile = \"/var/run/redis/s.pid\"\n";
-    let forking = ["Type=forking", "TimeoutStartSec=infinity", "PIDFile=/run/redis/s.pid"];
-    assert_eq!(unit_lines(pidfile, &keys), forking);
+    // With `PIDFile=`, systemd would wait forever if the server cannot write that file.
+    assert_eq!(unit_lines(pidfile, &keys), ["Type=forking", "TimeoutStartSec=infinity"]);
 }
 
 #[test]

@@ -3,11 +3,13 @@
 use serde::Serialize;
 
 use crate::escape::comment_text;
-use crate::model::{Memcached, Node, Service};
+use crate::model::{AnyNode, Memcached, Node, Service};
+use crate::servers::text::Unrepresentable;
 use crate::servers::text::systemd::{escape_value, quote_exec};
 
 use super::error::RenderErrorKind;
 use super::memcached::option_value;
+use super::node_layout::{start_stamp, unit_label};
 use super::renderer::Renderer;
 use super::unit::{FIRST_UNPRIVILEGED_PORT, Privileges, unit_name};
 use super::unit_dirs::{UnitDirs, normalize, parent};
@@ -23,6 +25,8 @@ struct MemcachedUnit<'a> {
     node: &'a str,
     deployment: &'a str,
     description: &'a str,
+    label: String,
+    stamp: String,
     daemon: bool,
     pid_file: Option<String>,
     user: &'a str,
@@ -65,22 +69,20 @@ pub(super) fn render_unit(
     let connections =
         option_value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
     let has_option = |name: &str| node.overrides.get(name).is_some();
-    let read_paths =
-        node.overrides.arguments().filter_map(|(_, value)| value).filter(|value| value.starts_with('/'));
-    let read_paths = read_paths.map(str::to_owned);
-    let read_paths = read_paths.chain([deployment.service.binary.clone()]);
     let description = format!("memcached {} on port {}", comment_text(&deployment.name), node.port);
     let unit = file_name(deployment, node);
     let (spec, name) = (comment_text(&renderer.model.name), comment_text(&deployment.name));
     let description = escape_value(&description).map_err(unrepresentable("the description"))?;
     let pid_file = pid_file.transpose().map_err(unrepresentable("pidfile"))?;
-    let dirs = UnitDirs::new(None, written_dirs(node), read_paths).map_err(unrepresentable("a path"))?;
+    let dirs = unit_dirs(deployment, node).map_err(unrepresentable("a path"))?;
     let data = MemcachedUnit {
         file: &unit,
         spec: &spec,
         node: &comment_text(&node.id.0),
         deployment: &name,
         description: &description,
+        label: unit_label(renderer.model, &AnyNode::Memcached(deployment, node)),
+        stamp: start_stamp(renderer.model, &AnyNode::Memcached(deployment, node)),
         daemon: has_option("daemon"),
         pid_file,
         user: &deployment.service.user,
@@ -95,6 +97,13 @@ pub(super) fn render_unit(
         },
     };
     renderer.templates.render("memcached.service.j2", data)
+}
+
+pub(super) fn unit_dirs(deployment: &Memcached, node: &Node) -> Result<UnitDirs, Unrepresentable> {
+    let values = node.overrides.arguments().filter_map(|(_, value)| value);
+    let read_paths =
+        values.filter(|value| value.starts_with('/')).chain([deployment.service.binary.as_str()]);
+    UnitDirs::new(None, written_dirs(node), read_paths.map(str::to_owned))
 }
 
 /// Directories that memcached writes to. `ext_path` has the form `PATH:SIZE[:…]`.

@@ -5,17 +5,19 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use crate::escape::comment_text;
-use crate::model::{Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
+use crate::model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
 use crate::servers::catalog::{Engine, directive};
 
 use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot};
 use super::bootstrap::{client_binary, quote_for_assignment};
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
+use super::node_layout::{NodeLayout, logs_to_standard_stream};
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
 use super::server_conf::{RewriteQuoting, conf_file_name};
 use super::start_secrets::StartSecrets;
+use super::unit::service_type;
 
 const FILE: &str = "start.sh";
 
@@ -33,6 +35,7 @@ pub(super) enum NodeKind {
 
 /// The context of `start.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of the template")]
 struct StartScript {
     /// A description of the deployment or Sentinel set, for the header.
     what: String,
@@ -41,6 +44,12 @@ struct StartScript {
     facts: String,
     /// The arms of the `case` that updates the port in a saved `replicaof` line.
     links: String,
+    /// Whether sentinels monitor it.
+    is_watched: bool,
+    /// Whether its unit waits for a notification.
+    notifies: bool,
+    /// Whether `logfile` is a device that only exists outside of systemd.
+    logs_to_device: bool,
     /// Whether there is an ACL file.
     users: bool,
     /// The secrets that rendered files leave out.
@@ -177,29 +186,55 @@ fn server_script(
     }
     facts.extend(primary_address.as_deref().map(|primary_address| ("follows", primary_address)));
     if starts != NodeKind::Alone {
-        let server = deployment.service.binary.as_str();
-        facts.extend([("peers", peers.as_str()), ("server", server), ("client_name", client_binary(engine))]);
+        facts.extend([("peers", peers.as_str()), ("client_name", client_binary(engine))]);
         // With a configuration file, Redis 6.0 has no default save points.
         let save =
             directive(engine, "save").and_then(|save| save.at(deployment.target.versions.first)?.default);
         facts.push(("default_save", save.unwrap_or_default()));
     }
     Ok(StartScript {
-        what: format!(
-            "a server of {}, of the spec {}",
-            comment_text(&deployment.name),
-            comment_text(&renderer.model.name)
-        ),
-        starts,
-        facts: assignments(&facts)?,
         links: if starts == NodeKind::Peer {
             port_change_case_arms(renderer, deployment)?
         } else {
             String::new()
         },
-        users: false,
-        secrets: StartSecrets::default(),
+        is_watched: matches!(deployment.topology, Topology::Sentinel { .. }),
+        ..StartScript::new(renderer, &AnyNode::Server(deployment, node), starts, &facts)?
     })
+}
+
+impl StartScript {
+    /// Adds the facts that all kinds of nodes have to `facts`.
+    fn new(
+        renderer: &Renderer<'_>,
+        node: &AnyNode<'_>,
+        starts: NodeKind,
+        facts: &[(&str, &str)],
+    ) -> Result<Self, RenderErrorKind> {
+        let (layout, config) = (NodeLayout::new(renderer.model, node), node.config());
+        let kind = if starts == NodeKind::Sentinel { "sentinel" } else { "server" };
+        let for_unit = [
+            ("server", node.service().binary.as_str()),
+            ("version", &node.target().versions.first.to_string()),
+            ("required_dirs", &layout.required_dirs.join("\n")),
+            ("required_files", &Vec::from_iter(layout.required_files).join("\n")),
+        ];
+        Ok(StartScript {
+            what: format!(
+                "a {kind} of {}, of the spec {}",
+                comment_text(node.group_name()),
+                comment_text(&renderer.model.name)
+            ),
+            starts,
+            facts: assignments(&[facts, &for_unit].concat())?,
+            links: String::new(),
+            is_watched: false,
+            notifies: config.is_some_and(|config| service_type(&config) == "notify"),
+            logs_to_device: config.is_some_and(|config| logs_to_standard_stream(&config)),
+            users: false,
+            secrets: StartSecrets::default(),
+        })
+    }
 }
 
 /// The old and new replication port of a server, for switching between plaintext and TLS.
@@ -267,18 +302,7 @@ fn sentinel_script(
     if !set.users.is_empty() {
         facts.push(("users", &users));
     }
-    Ok(StartScript {
-        what: format!(
-            "a sentinel of {}, of the spec {}",
-            comment_text(&set.name),
-            comment_text(&renderer.model.name)
-        ),
-        starts: NodeKind::Sentinel,
-        facts: assignments(&facts)?,
-        links: String::new(),
-        users: false,
-        secrets: StartSecrets::default(),
-    })
+    StartScript::new(renderer, &AnyNode::Sentinel(set, sentinel), NodeKind::Sentinel, &facts)
 }
 
 /// Shell assignments, one per line.

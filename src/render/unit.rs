@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::escape::comment_text;
 use crate::model::{
-    Deployment, EffectiveConfig, Model, NodeId, Sentinel, SentinelSet, Service, Setting, SettingValue,
+    AnyNode, Deployment, EffectiveConfig, Model, Sentinel, SentinelSet, Service, Setting, SettingValue,
     Topology,
 };
 use crate::servers::catalog::Modules;
@@ -14,10 +14,10 @@ use crate::spec::SecretRef;
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
+use super::node_layout::{NodeLayout, start_stamp, unit_label};
 use super::renderer::{FileLocation, Renderer};
-use super::sentinel_conf;
-use super::server_conf;
-use super::unit_dirs::{UnitDirs, normalize, parent};
+use super::unit_dirs::{UnitDirs, parent};
+use crate::servers::text::Unrepresentable;
 
 /// Lower ports need `CAP_NET_BIND_SERVICE`.
 pub(super) const FIRST_UNPRIVILEGED_PORT: u64 = 1024;
@@ -37,8 +37,8 @@ struct ServerUnit<'a> {
     description: &'a str,
     /// `notify`, `forking` or `exec`.
     kind: &'a str,
-    /// Where a daemonized server writes its process ID.
-    pid_file: Option<String>,
+    label: String,
+    stamp: String,
     user: &'a str,
     /// `None` for the primary group of the user.
     group: Option<&'a str>,
@@ -68,67 +68,18 @@ pub(super) struct Privileges {
     pub(super) modules: bool,
 }
 
-/// The server or sentinel that a unit runs.
-struct UnitServer<'a> {
-    dir: &'a str,
-    group_description: String,
-    unit_name: String,
-    conf_file: &'static str,
-    id: &'a NodeId,
-    port: u16,
-    service: &'a Service,
-    /// Secrets that are not settings. The unit must let start.sh read their files.
-    secrets: Vec<&'a SecretRef>,
-    config: EffectiveConfig<'a>,
-    bus_links: u64,
-    is_sentinel: bool,
-}
-
-/// Adds the unit of every server of a deployment.
+/// Adds the units of all servers of a deployment.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    let engine = deployment.target.engine;
     for node in &deployment.nodes {
         let config = EffectiveConfig::for_server(deployment, node);
-        let server = UnitServer {
-            dir: &deployment.name,
-            group_description: comment_text(&deployment.name),
-            unit_name: unit_name(engine.name(), &deployment.name, node.port),
-            conf_file: server_conf::conf_file_name(engine),
-            id: &node.id,
-            port: node.port,
-            service: &deployment.service,
-            secrets: deployment
-                .users
-                .iter()
-                .flat_map(|user| &user.passwords)
-                .map(|password| &password.value.secret)
-                .collect(),
-            bus_links: deployment.cluster_bus_connections(),
-            config,
-            is_sentinel: false,
-        };
-        add(renderer, &server);
+        add(renderer, &AnyNode::Server(deployment, node), &config);
     }
 }
 
-/// Adds the systemd unit of every sentinel in a sentinel set.
+/// Adds the units of all sentinels in a set.
 pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
-    let dir = sentinel_conf::dir_name(set);
     for sentinel in &set.nodes {
-        let server = UnitServer {
-            dir: &dir,
-            group_description: format!("the set {}", comment_text(&set.name)),
-            unit_name: sentinel_unit(set, sentinel),
-            conf_file: sentinel_conf::FILE_NAME,
-            id: &sentinel.id,
-            port: sentinel.port,
-            service: &set.service,
-            secrets: sentinel_secrets(renderer.model, set, sentinel),
-            config: EffectiveConfig::for_sentinel(set, sentinel),
-            bus_links: 0,
-            is_sentinel: true,
-        };
-        add(renderer, &server);
+        add(renderer, &AnyNode::Sentinel(set, sentinel), &EffectiveConfig::for_sentinel(set, sentinel));
     }
 }
 
@@ -137,72 +88,63 @@ pub(super) fn unit_name(kind: &str, name: &str, port: u16) -> String {
     format!("{kind}-{name}-{port}.service")
 }
 
-fn sentinel_unit(set: &SentinelSet, sentinel: &Sentinel) -> String {
-    unit_name(&format!("{}-sentinel", set.target.engine), &set.name, sentinel.port)
-}
-
-fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
-    let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit_name };
-    match render_unit(renderer, server) {
-        Ok(text) => {
-            renderer.add(
-                location,
-                InstallPolicy::Replace,
-                WORLD_READABLE_MODE,
-                text.into_bytes(),
-                Vec::new(),
-            );
-        }
+fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &EffectiveConfig<'_>) {
+    let layout = NodeLayout::new(renderer.model, node);
+    let location = FileLocation { dir: &node.group_dir(), node: Some(node.id()), file: &layout.unit };
+    match render_unit(renderer, node, config, &layout) {
+        Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
         Err(error) => renderer.add_error(location, error),
     }
 }
 
-fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
-    let (config, service) = (&server.config, server.service);
-    let (spec, node) = (comment_text(&renderer.model.name), comment_text(&server.id.0));
-    // systemd starts services in `/`.
-    let dir = config.text("dir").unwrap_or("/");
-    let data = if dir.starts_with('/') { dir.to_owned() } else { normalize("/", dir) };
+fn render_unit(
+    renderer: &Renderer<'_>,
+    node: &AnyNode<'_>,
+    config: &EffectiveConfig<'_>,
+    layout: &NodeLayout,
+) -> Result<String, RenderErrorKind> {
+    let (model, service, is_sentinel) =
+        (renderer.model, node.service(), matches!(node, AnyNode::Sentinel(..)));
     let word = |what: &str, word: &str| {
         quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
     };
-    let file = word("dir", &[data.trim_end_matches('/'), "/", server.conf_file].concat())?;
-    let start =
-        [service.binary.as_str(), " ", &file, if server.is_sentinel { " --sentinel" } else { "" }].concat();
-    let prepare = word("install-dir", &format!("{}/{}/start.sh", service.install_dir, server.id))?;
-    let description = description(server)?;
-    let unrepresentable = |cause| RenderErrorKind::unrepresentable("dir", cause);
-    let dirs =
-        UnitDirs::new(Some(&data), writable_dirs(config), readable_paths(server)).map_err(unrepresentable)?;
-    let kind = service_type(config);
-    let pid_file = config.text("pidfile").filter(|_| kind == "forking");
-    let pid_file = pid_file.map(|path| escape_value(&normalize(&data, path)));
-    let pid_file =
-        pid_file.transpose().map_err(|cause| RenderErrorKind::unrepresentable("pidfile", cause))?;
+    let file = word("dir", &layout.working_file().unwrap_or_default())?;
+    let (name, engine) = (comment_text(node.group_name()), node.target().engine.title());
+    let (what, role) = if is_sentinel { (format!("the set {name}"), " Sentinel of") } else { (name, "") };
+    let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node().port));
+    let bus_links = config.group.deployment.map_or(0, Deployment::cluster_bus_connections);
     let clients = number_setting(config, "maxclients").unwrap_or_default();
-    let saves = saves_on_shutdown(config) && !server.is_sentinel;
-    let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(config) };
+    let saves = saves_on_shutdown(config) && !is_sentinel;
     let data = ServerUnit {
-        file: &server.unit_name,
-        spec: &spec,
-        node: &node,
-        what: &server.group_description,
-        description: &description,
-        kind,
-        pid_file,
+        file: &layout.unit,
+        spec: &comment_text(&model.name),
+        node: &comment_text(&node.id().0),
+        what: &what,
+        description: &description
+            .map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))?,
+        label: unit_label(model, node),
+        stamp: start_stamp(model, node),
+        kind: service_type(config),
         user: &service.user,
         group: service.group.as_deref(),
-        prepare: &prepare,
-        start: &start,
-        dirs,
-        stop,
+        prepare: &word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
+        start: &[service.binary.as_str(), " ", &file, if is_sentinel { " --sentinel" } else { "" }].concat(),
+        dirs: unit_dirs(model, node).map_err(|cause| RenderErrorKind::unrepresentable("dir", cause))?,
+        stop: if saves { Some("infinity".to_owned()) } else { stop_timeout(config) },
         saves,
-        files: (clients + Service::RESERVED_FDS + server.bus_links).max(Service::MIN_OPEN_FILES),
+        files: (clients + Service::RESERVED_FDS + bus_links).max(Service::MIN_OPEN_FILES),
         clients,
         privileges: privileges(config),
-        sentinel: server.is_sentinel,
+        sentinel: is_sentinel,
     };
     renderer.templates.render("server.service.j2", data)
+}
+
+/// The directories of a server or sentinel.
+pub(super) fn unit_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
+    let config = node.config();
+    let data = config.and_then(|config| config.text("dir")).unwrap_or("/");
+    UnitDirs::new(Some(data), config.iter().flat_map(writable_dirs), readable_paths(model, node))
 }
 
 /// The effective value of a numeric setting.
@@ -218,19 +160,9 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
     Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
 }
 
-fn description(server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
-    let (engine, port) = (server.config.group.target.engine.title(), server.port);
-    let text = if server.is_sentinel {
-        format!("{engine} Sentinel of {} on port {port}", server.group_description)
-    } else {
-        format!("{engine} {} on port {port}", server.group_description)
-    };
-    escape_value(&text).map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))
-}
-
 /// `Type=`. A server notifies systemd only if it is configured and built to, and then does not daemonize
 /// (`redisIsSupervised` and `main` in server.c).
-fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
+pub(super) fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
     let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
     if supervised && server.group.target.build.systemd {
         "notify"
@@ -278,14 +210,23 @@ fn sentinel_secrets<'m>(model: &'m Model, set: &'m SentinelSet, sentinel: &Senti
 }
 
 /// The paths that start.sh and the server must be able to read.
-fn readable_paths(server: &UnitServer<'_>) -> Vec<String> {
-    let Service { binary, install_dir, .. } = server.service;
+fn readable_paths(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
+    let Service { binary, install_dir, .. } = node.service();
     let mut paths = vec![binary.clone(), install_dir.clone()];
-    for setting in server.config.settings() {
+    for setting in node.config().iter().flat_map(EffectiveConfig::settings) {
         collect_paths(setting, &mut paths);
     }
-    let secrets = server.secrets.iter().filter_map(|secret| secret_file(secret));
-    paths.extend(secrets.map(str::to_owned));
+    let secrets = match node {
+        AnyNode::Server(deployment, _) => deployment
+            .users
+            .iter()
+            .flat_map(|user| &user.passwords)
+            .map(|password| &password.value.secret)
+            .collect(),
+        AnyNode::Sentinel(set, sentinel) => sentinel_secrets(model, set, sentinel),
+        AnyNode::Memcached(..) => Vec::new(),
+    };
+    paths.extend(secrets.into_iter().filter_map(secret_file).map(str::to_owned));
     paths
 }
 

@@ -16,6 +16,9 @@ pub(super) struct UnitDirs {
     runtime: Option<String>,
     /// All others that it writes to; they are created when the host is set up (`ReadWritePaths=`).
     writable: Option<String>,
+    /// The same as a list.
+    #[serde(skip)]
+    pub(super) required: Vec<String>,
     /// `ProtectHome=`.
     protect_home: &'static str,
     /// `PrivateTmp=`.
@@ -58,6 +61,7 @@ impl UnitDirs {
             state,
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
             writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
+            required: writable.iter().map(|dir| (*dir).to_owned()).collect(),
             protect_home: match (all().any(is_in_home), read.iter().any(is_in_home)) {
                 (true, _) => "no",
                 (false, true) => "read-only",

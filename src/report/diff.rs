@@ -14,6 +14,7 @@ use super::messages::{self, Message};
 use crate::change::{Action, Change, ComparedValue, Diff, DiffSummary, Subject, UpgradeDiagnostics};
 use crate::diagnostic::{Owner, Sources, Span, pluralize};
 use crate::model::{Model, SentinelSet};
+use crate::plan::Step;
 
 use super::grouping::{node_indexes_by_deployment, shared_changes};
 
@@ -36,6 +37,8 @@ pub enum DiffFormat {
 #[derive(Debug, Clone, Copy)]
 pub struct DiffReport<'a> {
     pub diff: &'a Diff<'a>,
+    /// Empty unless two specs are compared.
+    pub(crate) steps: &'a [Step],
     /// The new spec.
     pub model: &'a Model,
     pub sources: &'a Sources,

@@ -15,6 +15,7 @@ use crate::change::{Change, ChangeClass, ComparedValue, DriftSource, DriftTotals
 use crate::diagnostic::{Diagnostic, Sources};
 use crate::live::ConnectionDetails;
 use crate::model::Model;
+use crate::plan::Step;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum LiveFormat {
@@ -43,6 +44,7 @@ pub(crate) struct DriftReport<'a> {
     /// Warnings about the running versions, which do not count as drift.
     pub version_warnings: &'a [Diagnostic],
     pub baseline: Option<AppliedBaseline<'a>>,
+    pub steps: &'a [Step],
     /// Whether expected changes count as drift.
     pub deny_expected: bool,
     /// When the servers were queried, as a Unix timestamp.

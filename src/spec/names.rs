@@ -39,7 +39,7 @@ name_validator! {
 }
 name_validator! {
     /// An absolute path that needs no quoting in any rendered file.
-    pub(super) fn is_plain_path, pattern = "^/[A-Za-z0-9_.+@:/-]+$"
+    pub(crate) fn is_plain_path, pattern = "^/[A-Za-z0-9_.+@:/-]+$"
 }
 
 /// The pattern and length of a [`Name`] in one expression, for the JSON Schema.

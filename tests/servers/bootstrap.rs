@@ -257,25 +257,19 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
     });
 }
 
-/// An operator must check orphaned slots and assign them manually.
+/// The server that had them may come back with their keys.
 fn assert_orphaned_slots_need_an_operator(fleet: &Fleet) {
+    // The key `c` hashes to slot 7365. Start with the slots' owner, which would otherwise keep gossiping them.
     fleet.nodes[1].command(&["SET", "c", "value"]);
-    // `CLUSTER DELSLOTS` is not propagated to the other nodes. The key `c` hashes to slot 7365.
-    fleet.nodes[1].command(&["CLUSTER", "DELSLOTS", "7365", "7366"]);
-    fleet.assert_exit(&fleet.run_bootstrap(), 0, "returning slots to nodes that gave them up");
-    assert_eq!(fleet.nodes[1].command_text(&["GET", "c"]), "value", "{}", fleet.server);
-    // Start with the slots' owner, which would otherwise keep gossiping them to the others.
     for node in fleet.nodes[2..].iter().chain(&fleet.nodes[..2]) {
-        node.command(&["CLUSTER", "DELSLOTS", "16000", "16001"]);
+        let slots: Vec<u16> = (10923..16384).collect();
+        redis::cmd("CLUSTER")
+            .arg("DELSLOTS")
+            .arg(slots)
+            .exec(&mut node.connect().expect("a connection"))
+            .expect("OK");
     }
-    let output = fleet.run_bootstrap();
-    fleet.assert_exit(&output, 1, "some slots have no node");
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    let command = stderr.lines().find(|line| line.contains("CLUSTER ADDSLOTS")).expect("a command");
-    let mut shell = Command::new("sh");
-    shell.args(["-c", command]).env("REDISCLI_AUTH", fleet.password.unwrap_or_default());
-    assert_eq!(shell.output().expect("a shell").stdout, b"OK\n", "{command}");
-    fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
+    fleet.assert_exit(&fleet.run_bootstrap(), 1, "only forms new clusters");
 }
 
 #[test]
@@ -288,11 +282,11 @@ fn servers_of_another_cluster_are_not_touched() {
         crate::support::wait::until("two nodes know each other", || {
             other.command_text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:2")
         });
-        fleet.assert_exit(&fleet.run_bootstrap(), 1, "which is not in the spec");
-        for node in &fleet.nodes[..2] {
-            node.command(&["CLUSTER", "ADDSLOTS", "7"]);
-        }
-        fleet.assert_exit(&fleet.run_bootstrap(), 1, "both have slot 7");
+        fleet.assert_exit(&fleet.run_bootstrap(), 1, "knows a node that is not in the spec");
+        fleet.nodes[5].command(&["CLUSTER", "RESET", "HARD"]);
+        drop(other);
+        fleet.nodes[1].command(&["CLUSTER", "ADDSLOTS", "7"]);
+        fleet.assert_exit(&fleet.run_bootstrap(), 1, "has other slots than in the spec");
         for node in &fleet.nodes[..5] {
             assert!(node.command_text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:1"), "{server}");
         }

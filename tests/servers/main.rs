@@ -10,6 +10,7 @@ mod support;
 mod acl_conformance;
 mod acl_permissions;
 mod analyze;
+mod apply;
 mod argv;
 mod bootstrap;
 mod catalog;

@@ -2,7 +2,10 @@
 //! They see the test servers at the same path as the tests.
 
 use std::io::Write as _;
+use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+
+use tempfile::TempDir;
 
 use super::files::{repo_path, sha256};
 use super::tools::{run_successfully, tool_path};
@@ -10,10 +13,13 @@ use super::wait::until;
 
 /// Docker mounts the cgroups read-only, but systemd needs to create its own.
 const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done
+    useradd --create-home ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
     umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /lib/systemd/systemd";
 
 pub(crate) struct TestHosts {
     network: String,
+    /// Has a key and a configuration for ssh.
+    dir: TempDir,
     pub(crate) hosts: Vec<TestHost>,
 }
 
@@ -28,16 +34,21 @@ impl TestHosts {
     pub(crate) fn start(count: usize) -> Self {
         let network = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
         docker(&["network", "create", "--internal", &network]);
-        let (mut all, image) = (TestHosts { network, hosts: Vec::new() }, image());
+        let (mut all, image) =
+            (TestHosts { network, dir: TempDir::new().unwrap(), hosts: Vec::new() }, image());
         let servers = repo_path(".servers").canonicalize().unwrap();
         let mount = format!("--volume={0}:{0}:ro", servers.display());
+        let usr = format!("--volume={}:/usr:ro", tool_path("host/usr").display());
         for name in (1..=count).map(|number| format!("h{number}")) {
             let container = format!("{}-{name}", all.network);
             let names = ["--name", &container, "--hostname", &name, "--network-alias", &name];
             let systemd =
                 ["--cap-add=SYS_ADMIN", "--cgroupns=private", "--tmpfs=/run", "--env=container=docker"];
+            // Some storage drivers make every start of a program and every `fsync` very slow.
+            let storage =
+                [&usr, "--tmpfs=/tmp:exec", "--tmpfs=/var/lib:mode=755", "--tmpfs=/var/log:mode=755"];
             let start = ["run", "--detach", "--network", &all.network, &mount];
-            docker(&[&start[..], &names, &systemd, &[&image, "sh", "-c", BOOT]].concat());
+            docker(&[&start[..], &names, &systemd, &storage, &[&image, "sh", "-c", BOOT]].concat());
             let address = docker(&[
                 "inspect",
                 "-f",
@@ -46,10 +57,31 @@ impl TestHosts {
             ]);
             all.hosts.push(TestHost { container, name, address });
         }
+        let key = all.dir.path().join("key");
+        run_successfully(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&key));
+        let mut config = String::new();
         for host in &all.hosts {
-            until("sshd runs", || host.try_run("systemctl is-active ssh").status.success());
+            until("sshd runs", || {
+                host.try_run("systemctl is-active ssh && test ! -e /run/nologin").status.success()
+            });
+            host.write(
+                "/home/ops/.ssh/authorized_keys",
+                &std::fs::read_to_string(key.with_extension("pub")).unwrap(),
+            );
+            config.extend(["Host ", &host.name, "\n  HostName ", &host.address, "\n"]);
         }
+        let shared = "User ops\n  StrictHostKeyChecking no\n  UserKnownHostsFile /dev/null\n  BatchMode yes";
+        std::fs::write(
+            all.ssh_config(),
+            format!("{config}Host *\n  {shared}\n  IdentityFile {}\n", key.display()),
+        )
+        .unwrap();
         all
+    }
+
+    /// Logs in as `ops`, who may use sudo.
+    pub(crate) fn ssh_config(&self) -> PathBuf {
+        self.dir.path().join("config")
     }
 }
 
@@ -102,6 +134,11 @@ fn image() -> String {
         "cachewright-test-host:{}",
         &sha256(std::fs::read(tool_path("host/.fetched")).unwrap())[..12]
     );
+    if !archive.with_file_name("usr").exists() {
+        let staging = TempDir::new_in(archive.with_file_name("")).unwrap();
+        run_successfully(Command::new("tar").arg("-xf").arg(&archive).arg("./usr").current_dir(&staging));
+        std::fs::rename(staging.path().join("usr"), archive.with_file_name("usr")).unwrap();
+    }
     if docker(&["images", "--quiet", &tag]).is_empty() {
         docker(&["import", archive.to_str().unwrap(), &tag]);
     }

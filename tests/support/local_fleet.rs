@@ -169,25 +169,15 @@ impl LocalFleet {
         SocketAddrV4::new(loopback(address), node.port)
     }
 
-    /// Runs a deployment's bootstrap.sh.
+    /// Runs a deployment's bootstrap.sh. The client logs in as `login` with the fleet's certificates. Returns the exit
+    /// code and output.
     pub(crate) fn bootstrap(
         &self,
         server: &Server,
         deployment: &str,
         login: Option<(&str, &str)>,
     ) -> (Option<i32>, String) {
-        self.run_script(server, &format!("{deployment}/bootstrap.sh"), login)
-    }
-
-    /// Runs a rendered script. The client logs in as `login` with the fleet's certificates. Returns the exit code and
-    /// output.
-    pub(crate) fn run_script(
-        &self,
-        server: &Server,
-        script: &str,
-        login: Option<(&str, &str)>,
-    ) -> (Option<i32>, String) {
-        let script = self.root().join("out").join(script);
+        let script = self.root().join("out").join(deployment).join("bootstrap.sh");
         let mut command = std::process::Command::new("sh");
         command.arg(script).args(["--wait", "60"]).env("CACHE_CLI", server.client.as_ref().unwrap());
         if let Some((user, password)) = login {

@@ -6,7 +6,7 @@
 // Each test binary compiles its own copy and uses only a part of it.
 #![allow(dead_code)]
 // The harness panics on errors, with a description of what it waited for, and prints to stderr.
-#![allow(clippy::unwrap_used, clippy::print_stderr, clippy::format_collect)]
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, clippy::format_collect)]
 
 pub(crate) mod canary;
 pub(crate) mod cli;
@@ -27,6 +27,7 @@ pub(crate) mod random_spec;
 pub(crate) mod running_server;
 pub(crate) mod sampling;
 pub(crate) mod servers;
+pub(crate) mod site;
 pub(crate) mod spec_files;
 pub(crate) mod start_failure;
 pub(crate) mod target;
@@ -34,6 +35,7 @@ pub(crate) mod tls;
 pub(crate) mod tools;
 pub(crate) mod wait;
 pub(crate) mod watchdog;
+pub(crate) mod writer;
 
 /// The ID of the unprivileged user `nobody`.
 pub(crate) const NOBODY: u32 = 65_534;

@@ -29,15 +29,22 @@ impl Certificates {
             path("ca.key"),
             path("ca.pem")
         ));
-        certificates.openssl(&format!(
+        certificates.renew();
+        certificates
+    }
+
+    /// Replaces the certificate and its key.
+    pub(crate) fn renew(&self) {
+        let path = |name| self.path(name);
+        self.openssl(&format!(
             "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
             path("key.pem"),
             path("request.pem")
         ));
         let extensions =
             format!("subjectAltName={SUBJECT_ALT_NAMES}\nextendedKeyUsage=serverAuth,clientAuth\n");
-        std::fs::write(certificates.path("extensions"), extensions).expect("the extensions");
-        certificates.openssl(&format!(
+        std::fs::write(path("extensions"), extensions).expect("the extensions");
+        self.openssl(&format!(
             "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 -days 2 -extfile {} -out {}",
             path("request.pem"),
             path("ca.pem"),
@@ -45,7 +52,6 @@ impl Certificates {
             path("extensions"),
             path("cert.pem")
         ));
-        certificates
     }
 
     /// The certificate, for servers and for clients.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::runtime::{DATA_MOVES, RuntimePart};
 use super::{Diff, DiffSide, diff_with};
 use crate::change::hazards::ENABLE_AOF_FIRST;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use crate::check::Checked;
 use crate::diagnostic::{Provenance, Sources, Span, Syntax};
 use crate::import::{ConfigKind, ExistingServer, Stack};
@@ -135,7 +135,7 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
         "sentinel" if matches!(change.action, None | Some(Action::Manual(_))) => {
             change.action = Some(Action::Restart);
         }
-        "dir" => change.action = Some(Action::risky_restart(DATA_MOVES)),
+        "dir" => change.action = Some(Action::risky_restart(Risk::DataLoss, DATA_MOVES)),
         "appendonly" if new.words(&name).last().is_some_and(|word| word.eq_ignore_ascii_case("yes")) => {
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }

@@ -109,7 +109,10 @@ fn changed_names(old: &FilesByName<'_>, new: &FilesByName<'_>) -> Option<Change>
 /// their keys.
 fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
     let (old, new) = (String::from_utf8_lossy(old), String::from_utf8_lossy(new));
-    let is_relevant = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with(ignored);
+    let is_relevant = |line: &&str| {
+        !line.is_empty()
+            && ["#", "ExecStartPost=", "X-", ignored].iter().all(|prefix| !line.starts_with(prefix))
+    };
     let [old, new] = [&old, &new].map(|text| text.lines().filter(is_relevant).collect::<Vec<&str>>());
     let only_in = |lines: &[&str], other: &[&str]| -> Vec<String> {
         lines.iter().filter(|line| !other.contains(line)).map(|line| (*line).to_owned()).collect()

@@ -9,7 +9,7 @@ use crate::servers::catalog::memcached::option;
 use crate::servers::catalog::sentinel::directive;
 use crate::spec::SecretRef;
 
-use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
 use crate::change::users::EXTRA_PASSWORD;
 
 pub(super) fn add_unreported_changes(
@@ -86,7 +86,7 @@ fn compare_password_references(old: &[User], new: &[User], changes: &mut Vec<Cha
             Action::Commands(commands)
         } else {
             let risk = "new logins with an old password fail; connections stay open".to_owned();
-            Action::Risky { risk, user: None, commands }
+            Action::Risky { kind: Some(Risk::Lockout), risk, user: None, commands }
         };
         let to_value = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
             names if names.is_empty() => ComparedValue::Absent,
@@ -135,7 +135,7 @@ fn compare_sentinel_credentials(
         };
         let risk = "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords until \
                     all sentinels use the new one";
-        let action = Action::Risky { risk: risk.to_owned(), user: None, commands: vec![command] };
+        let action = Action::Risky { kind: None, risk: risk.to_owned(), user: None, commands: vec![command] };
         changes.push(change.action(action).with_span(option.map(|option| option.span)));
     }
 }

@@ -16,14 +16,13 @@ use crate::diagnostic::{Diagnostics, Level, Sources, Span, builtin};
 use crate::live::NodeState;
 use crate::model::{AnyNode, Model, SettingValue};
 use crate::render::{Artifact, Secret, SecretSource};
-use crate::servers::catalog::Target;
 use crate::spec::SecretRef;
 
 use super::expected::expected;
 use super::group::monitor;
 use super::secrets::SecretCache;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
-use super::{NodeReport, compare_node, plan};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use super::{NodeReport, compare_node, order};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -60,6 +59,8 @@ pub struct NodeDiff<'m> {
     pub node: AnyNode<'m>,
     /// An added or removed node has only one change, with [`Subject::Server`].
     pub changes: Vec<Change>,
+    /// What `drift` would report before the edit is applied.
+    pub reported: Vec<Change>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -147,6 +148,10 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     let mut diff = Diff::default();
     for (((old_node, new_node), (_, state)), report) in pairs.matched.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
+        let comparable = changes
+            .iter()
+            .filter(|change| old_node.target() == new_node.target() || !upgrade::is_default_change(change));
+        let reported: Vec<Change> = comparable.cloned().collect();
         // Failovers and other expected changes are not caused by the edit.
         changes.retain(|change| {
             change.class != ChangeClass::Expected || matches!(change.subject, Subject::Setting(_))
@@ -164,25 +169,24 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
                 _ => as_spec_change(change, old_node, new_node),
             })
             .collect();
-        if let Some(upgrade) = upgrade {
-            changes.push(upgrade);
-            changes.extend(upgrade::permission_changes(old_node, new_node));
-        }
+        changes.extend(upgrade);
+        changes.extend(upgrade::permission_changes(old_node, new_node));
         changes.extend(nodes::rename_change(old_node, new_node));
         hidden::add_unreported_changes(old.model, new.model, old_node, new_node, &mut changes);
+        changes.extend(nodes::service_change(old_node, new_node));
         files::add_file_changes(
             &files::for_node(&old_files, old_node),
             &files::for_node(&new_files, new_node),
-            target(new_node),
+            new_node.target(),
             &mut changes,
         );
         adjust(old_node, new_node, &mut changes);
-        plan::order(&mut changes, new_node, state);
+        order::sort(&mut changes, old_node, new_node, state);
         if !changes.is_empty() {
-            diff.nodes.push(NodeDiff { node: *new_node, changes });
+            diff.nodes.push(NodeDiff { node: *new_node, changes, reported });
         }
     }
-    diff.nodes.extend(pairs.added.into_iter().map(|node| nodes::added(old.model, node)));
+    diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
     diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
     diff.deployments = groups::changes(old.model, new.model);
@@ -197,14 +201,6 @@ struct NamesAsSecrets;
 impl SecretSource for NamesAsSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         Some(Secret(reference.to_string().into_bytes()))
-    }
-}
-
-fn target<'m>(node: &AnyNode<'m>) -> &'m Target {
-    match node {
-        AnyNode::Server(deployment, _) => &deployment.target,
-        AnyNode::Sentinel(set, _) => &set.target,
-        AnyNode::Memcached(deployment, _) => &deployment.target,
     }
 }
 
@@ -225,6 +221,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         // The default directory depends on the engine, so the user may not know that it changes.
         Subject::Setting(name) if name == "dir" && matches!(new_node, AnyNode::Server(..)) => {
             change.action = Some(Action::risky_restart(
+                Risk::DataLoss,
                 "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
                  one with `data-dir`",
             ));
@@ -236,16 +233,13 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
             change.action = Some(if was_closed {
                 Action::Restart
             } else {
-                Action::risky_restart(
-                    "clients, replicas and sentinels that use the old port can no longer connect; follow \"Changing \
-                         addresses or ports\" in docs/rollout.md",
-                )
+                Action::risky_restart(Risk::Lockout, "clients that use the old port can no longer connect")
             });
         }
         Subject::Setting(name) if INTER_NODE_TLS_SETTINGS.contains(&name.as_str()) => {
             let risk =
                 "links break until all servers have changed; follow \"Moving to TLS\" in docs/rollout.md";
-            change.action = Some(Action::risky_restart(risk));
+            change.action = Some(Action::risky_restart(Risk::Downtime, risk));
         }
         Subject::Setting(name)
             if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != ComparedValue::Absent =>
@@ -254,15 +248,16 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
                 let commands = std::mem::take(commands);
                 let risk =
                     "the primary must accept this login first: let all servers accept both, then change this";
-                change.action = Some(Action::Risky { risk: risk.to_owned(), user: None, commands });
+                change.action =
+                    Some(Action::Risky { kind: None, risk: risk.to_owned(), user: None, commands });
             }
         }
         // The default user in the ACL file overrides `requirepass`.
         Subject::Setting(name) if name == "requirepass" && has_users(new_node) => change.action = None,
-        // `SENTINEL MONITOR` needs the current primary, which only `drift` can find, by asking the running servers.
+        // `SENTINEL MONITOR` needs the current primary, which only the running servers know.
+        Subject::Watch(_) if change.live == ComparedValue::Absent => change.action = Some(Action::Restart),
         Subject::Watch(_) if matches!(change.action, Some(Action::Manual(_))) => {
-            let advice = "run the commands that `drift` suggests once the servers run with the new files";
-            change.action = Some(Action::Manual(advice.to_owned()));
+            change.action = Some(Action::Restart);
         }
         Subject::User(_) if change.wanted == ComparedValue::Absent => {
             if let Some(Action::Risky { risk, .. }) = &mut change.action {

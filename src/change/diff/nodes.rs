@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::model::{AnyNode, Model, Topology};
 
 use super::NodeDiff;
-use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
 pub(super) struct NodePairs<'m> {
     pub(super) matched: Vec<(AnyNode<'m>, AnyNode<'m>)>,
@@ -77,7 +77,26 @@ pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> O
     (old_node.name() != new_node.name()).then_some(change)
 }
 
-pub(super) fn added<'m>(old: &Model, node: AnyNode<'m>) -> NodeDiff<'m> {
+/// Another binary or account, which only a restart puts into effect.
+pub(super) fn service_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
+    let (old, new) = (old_node.service(), new_node.service());
+    let (name, live, wanted) = [
+        ("program", Some(&old.binary), Some(&new.binary)),
+        ("system user", Some(&old.user), Some(&new.user)),
+        ("system group", old.group.as_ref(), new.group.as_ref()),
+    ]
+    .into_iter()
+    .find(|(_, old, new)| old != new)
+    // The change of the version says it all.
+    .filter(|_| old_node.target().engine == new_node.target().engine)?;
+    let value = |text: Option<&String>| text.cloned().map_or(ComparedValue::Absent, ComparedValue::Text);
+    Some(
+        Change::new(Subject::Runtime(name), ChangeClass::Changed, value(wanted), value(live))
+            .action(Action::Restart),
+    )
+}
+
+pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
     let change = Change::new(
         Subject::Server,
         ChangeClass::Changed,
@@ -85,39 +104,23 @@ pub(super) fn added<'m>(old: &Model, node: AnyNode<'m>) -> NodeDiff<'m> {
         ComparedValue::Absent,
     );
     let change = change.with_span(Some(node.group_name().span));
-    let joins_existing_group = AnyNode::all(old).any(|other| other.group_dir() == node.group_dir());
-    let change = match node {
-        AnyNode::Server(deployment, _)
-            if joins_existing_group && !matches!(deployment.topology, Topology::Standalone) =>
-        {
-            change.action(Action::Manual("start it, then run `bootstrap.sh`".to_owned()))
-        }
-        _ => change,
-    };
-    NodeDiff { node, changes: vec![change] }
+    NodeDiff { node, changes: vec![change], reported: Vec::new() }
 }
 
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
     let risk = match node {
-        AnyNode::Server(deployment, _) => match deployment.topology {
-            Topology::Standalone => "its data is lost when you delete it; make sure that no client uses it",
-            Topology::Replicated { .. } => "if it is the primary now, fail over before you stop it",
-            Topology::Sentinel { .. } => {
-                "if it is the primary now, fail over before you stop it; the sentinels remember it until `SENTINEL RESET`"
-            }
-            Topology::Cluster { .. } => "stop it only after `move-slots.sh` has moved its slots away",
-        },
-        AnyNode::Sentinel(..) => {
-            "the other sentinels still count it; follow \"Removing a sentinel\" in docs/rollout.md"
+        AnyNode::Server(deployment, _) if matches!(deployment.topology, Topology::Standalone) => {
+            "no other server has its data; make sure that no client uses it"
         }
+        AnyNode::Server(..) | AnyNode::Sentinel(..) => "make sure that no client depends on its address",
         AnyNode::Memcached(..) => "its items are lost; remove it from the clients first",
     };
-    let action = Action::risky_restart(risk);
+    let action = Action::risky_restart(Risk::Removal, risk);
     let change = Change::new(
         Subject::Server,
         ChangeClass::Changed,
         ComparedValue::Absent,
         ComparedValue::Text(node.name()),
     );
-    NodeDiff { node, changes: vec![change.action(action)] }
+    NodeDiff { node, changes: vec![change.action(action)], reported: Vec::new() }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use crate::diagnostic::{MappedText, Sources, Span, Spanned};
 use crate::model::runtime::{NetworkMode, Runtime, Storage};
 
@@ -53,8 +53,8 @@ impl RuntimePart {
             different => different,
         };
         let action = match self {
-            Self::Volumes => Action::risky_restart(DATA_MOVES),
-            Self::Secrets => Action::risky_restart(PASSWORD_MAY_CHANGE),
+            Self::Volumes => Action::risky_restart(Risk::DataLoss, DATA_MOVES),
+            Self::Secrets => Action::risky_restart(Risk::Lockout, PASSWORD_MAY_CHANGE),
             _ => Action::Restart,
         };
         Some(Change::new(self.subject(), ChangeClass::Changed, after, before).action(action))

@@ -8,9 +8,8 @@ use crate::servers::catalog::{
 };
 use crate::servers::value::{Defaults, Value};
 
-use super::target;
-use crate::change::hazards::hazard_warning;
-use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::change::hazards::hazard;
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use crate::change::users::abbreviated_list;
 
 /// The change to another engine or version.
@@ -19,7 +18,7 @@ pub(super) fn version_change(
     new_node: &AnyNode<'_>,
     state: &NodeState,
 ) -> Option<Change> {
-    let (old, new) = (target(old_node), target(new_node));
+    let (old, new) = (old_node.target(), new_node.target());
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
@@ -44,7 +43,7 @@ pub(super) fn version_change(
         } else {
             "does not start"
         };
-        return Some(change.action(Action::risky_restart(&format!(
+        return Some(change.action(Action::risky_restart(Risk::DataLoss, &format!(
             "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
              migration tool"
         ))));
@@ -59,8 +58,7 @@ pub(super) fn version_change(
     let files = persists(state)
         .then(|| format!("copy each data folder before the first start, to be able to go back: {rollback}"));
     let has_replicas = matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas());
-    let order =
-        "restart replicas first: an old one may not be able to follow a new primary (docs/rollout.md)";
+    let order = "restart replicas first: an old one may not be able to follow a new primary";
     let notes: Vec<String> = files.into_iter().chain(has_replicas.then(|| order.to_owned())).collect();
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
 }
@@ -106,10 +104,9 @@ pub(super) fn is_default_change(change: &Change) -> bool {
 /// Reports a changed default, and suggests the setting that keeps the old value.
 pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let name = change.subject.name().unwrap_or_default().to_owned();
-    let line = keep_default(&name, target(old_node), target(new_node));
+    let line = keep_default(&name, old_node.target(), new_node.target());
     // Do not suggest the old value if changing back to it is risky.
-    let line = line
-        .filter(|_| hazard_warning(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
+    let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
     let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
     Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
 }
@@ -135,9 +132,7 @@ fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
 
 /// The users whose rules stay the same.
 fn unchanged_users<'m>(old_node: &AnyNode<'m>, new_node: &AnyNode<'m>) -> impl Iterator<Item = &'m User> {
-    let rules = |user: &User| user.rules.iter().map(|rule| rule.value.clone()).collect::<Vec<_>>();
-    let same =
-        move |user: &User, other: &User| user.name.value == other.name.value && rules(user) == rules(other);
+    let same = |user: &User, other: &User| user.name.value == other.name.value && same_rules(user, other);
     let old = declared_users(old_node);
     declared_users(new_node).iter().filter(move |user| old.iter().any(|old| same(old, user)))
 }
@@ -149,7 +144,7 @@ pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: 
 
 /// Describes a change of channel permissions that is caused by a different version default.
 pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
-    let supports_channel_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
+    let supports_channel_rules = new_node.target().versions.first >= Version::new(6, 2, 0);
     let had_all_channels =
         matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
     let rule = if had_all_channels { "allchannels" } else { "resetchannels" };
@@ -158,11 +153,21 @@ pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
     Change { class: ChangeClass::Changed, action, note: None, ..change }
 }
 
-/// Commands that unchanged users gain or lose because ACL categories differ between versions.
+/// Commands that users gain or lose: with other rules, another order of them, or the categories of another version.
 pub(super) fn permission_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
-    unchanged_users(old_node, new_node)
-        .flat_map(|user| compare_permissions(user, target(old_node), target(new_node)))
+    let (old, new) = (old_node.target(), new_node.target());
+    let previous =
+        |user: &User| declared_users(old_node).iter().find(|old| old.name.value == user.name.value);
+    declared_users(new_node)
+        .iter()
+        .filter_map(|user| Some((previous(user)?, user)))
+        .filter(|(old_user, user)| old != new || !same_rules(old_user, user))
+        .flat_map(|(old_user, user)| compare_permissions(old_user, user, old, new))
         .collect()
+}
+
+fn same_rules(a: &User, b: &User) -> bool {
+    a.rules.iter().map(|rule| &rule.value).eq(b.rules.iter().map(|rule| &rule.value))
 }
 
 fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
@@ -173,11 +178,16 @@ fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
     }
 }
 
-fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator<Item = Change> {
-    let permissions_on = |target: &Target| {
+fn compare_permissions(
+    old_user: &User,
+    user: &User,
+    old: &Target,
+    new: &Target,
+) -> impl Iterator<Item = Change> {
+    let permissions_on = |user: &User, target: &Target| {
         users::evaluate_rules(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
     };
-    let (before, after) = (permissions_on(old), permissions_on(new));
+    let (before, after) = (permissions_on(old_user, old), permissions_on(user, new));
     let old_commands = VersionCommands::for_version(old.catalog, old.versions.last);
     let (mut gained, mut lost) = (Vec::new(), Vec::new());
     for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
@@ -214,7 +224,8 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
         (!names.is_empty()).then_some(change)
     };
     let keep = Action::Manual(format!("to prevent this, add `+{}` to its rules", lost.join(" +")));
-    let lost = change("loses", &lost).map(|change| change.action(keep));
+    let lost = change("loses", &lost)
+        .map(|change| Change { action: same_rules(old_user, user).then_some(keep), ..change });
     lost.into_iter().chain(change("gains", &gained))
 }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use crate::live::{ClusterNode, ServerState, cluster_nodes};
-use crate::model::{Deployment, Model, Node, NodeId, Shard, SlotRange, Slots, Topology};
+use crate::model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use crate::render::{meet_address, port_setting};
 
 use super::roles::{ObservedServer, broken_link_advice, is_syncing, mark_as_syncing, same_host};
@@ -76,10 +76,7 @@ impl<'s> ClusterComparison<'s> {
                 let live = if member.known_nodes.len() > 1 { "unknown to the others" } else { "alone" };
                 let reason = if formed { "adds it" } else { "forms the cluster" };
                 let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
-                out.push((
-                    member.server.report_index,
-                    difference.action(self.run_script_action("bootstrap.sh", reason)),
-                ));
+                out.push((member.server.report_index, difference.action(apply_action(reason))));
             }
         }
         let joined: Vec<&ObservedMember<'s>> =
@@ -103,11 +100,6 @@ impl<'s> ClusterComparison<'s> {
         let to_value = |text: &str| ComparedValue::Text(text.to_owned());
         Change::new(subject, ChangeClass::Changed, to_value(wanted), to_value(live))
             .with_span(Some(self.deployment.name.span))
-    }
-
-    /// Advice to run a rendered script. `reason` says what the script does.
-    fn run_script_action(&self, file: &str, reason: &str) -> Action {
-        Action::Manual(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
     }
 
     /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
@@ -186,9 +178,9 @@ impl<'s> ClusterComparison<'s> {
                 None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
             };
             let action = if member.myself.slots.is_empty() {
-                self.run_script_action("bootstrap.sh", "moves it to its shard")
+                apply_action("moves it to its shard")
             } else {
-                self.run_script_action("move-slots.sh", "moves its slots to the shards that should have them")
+                apply_action("moves its slots to the shards that should have them")
             };
             let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
             // A replica migrates only if its old primary keeps another one.
@@ -215,7 +207,7 @@ impl<'s> ClusterComparison<'s> {
     ) -> bool {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
-        let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT];
+        let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT.into()];
         let known = joined.iter().flat_map(|member| &member.known_nodes);
         let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
         let others = known.filter(|node| !observed.contains(node.id.as_str()));
@@ -258,11 +250,10 @@ impl<'s> ClusterComparison<'s> {
                     },
                 };
                 let action = match actual_owner {
-                    None => self
-                        .run_script_action("bootstrap.sh", "assigns them, or shows where their keys may be"),
-                    Some(_) => self.run_script_action("move-slots.sh", "moves them"),
+                    None => apply_action("assigns them if the cluster has no keys yet"),
+                    Some(_) => apply_action("moves them"),
                 };
-                let subject = Subject::Slots(ranges(&slots).to_string());
+                let subject = Subject::Slots(slots.into_iter().collect::<Slots>().to_string());
                 out.push((
                     reporter.server.report_index,
                     self.changed(subject, &wanted, &live).action(action),
@@ -296,14 +287,12 @@ impl<'s> ClusterComparison<'s> {
                     ComparedValue::Text(format!("node {}", node.id)),
                 )
                 .with_span(Some(self.deployment.name.span))
-                .action(Action::Manual(format!(
-                    "declare it, or stop it first and then send `CLUSTER FORGET {}` to all other nodes within 60 seconds",
-                    node.id
-                )));
+                .action(Action::Manual(
+                    "declare it, or run `cachewright apply`, which removes it".to_owned(),
+                ));
                 if !node.slots.is_empty() {
-                    difference = difference
-                        .action(self.run_script_action("move-slots.sh", "moves its slots away"))
-                        .note("it serves slots");
+                    difference =
+                        difference.action(apply_action("moves its slots away")).note("it serves slots");
                 }
                 out.push((member.server.report_index, difference));
             }
@@ -363,7 +352,7 @@ impl<'s> ClusterComparison<'s> {
             } else {
                 format!("moving here from {other}")
             };
-            let action = self.run_script_action("move-slots.sh", "finishes it");
+            let action = apply_action("finishes it");
             let subject = Subject::Slots(open.slot.to_string());
             out.push((member.server.report_index, self.changed(subject, "not moving", &live).action(action)));
         }
@@ -406,18 +395,9 @@ fn allows_migration(member: &ObservedMember<'_>) -> bool {
     !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
 }
 
-const SLOT_COUNT: usize = 16_384;
-
-/// Ascending slots as ranges.
-fn ranges(slots: &[u16]) -> Slots {
-    let mut ranges: Vec<SlotRange> = Vec::new();
-    for slot in slots {
-        match ranges.last_mut() {
-            Some(range) if range.last + 1 == *slot => range.last = *slot,
-            _ => ranges.push(SlotRange { first: *slot, last: *slot }),
-        }
-    }
-    Slots(ranges)
+/// `effect` says what `apply` does about a difference.
+fn apply_action(effect: &str) -> Action {
+    Action::Manual(format!("run `cachewright apply`, which {effect}"))
 }
 
 /// Whether cluster mode is off on a server.

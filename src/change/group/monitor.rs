@@ -110,37 +110,9 @@ impl<'s> MonitorComparison<'s> {
             return Action::Manual(advice.to_owned());
         };
         let (host, port) = monitored_address(self.model, self.deployment, primary);
-        let port = port.to_string();
-        let name = self.monitor.master_name.as_str();
-        let quorum = self.monitor.quorum.value.to_string();
-        let mut commands = preceding.to_vec();
-        commands.push(ServerCommand::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
-        let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
-        // Settings of the deployment take precedence over the credentials of the sentinel set.
-        let is_overridden = |option: &str| self.monitor.settings.get(option).is_some();
-        let auth = self.sentinel_set.auth.as_ref();
-        if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user"))
-        {
-            commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
-        }
-        if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
-            commands.push(set("auth-pass").password("", &login.password.value));
-        }
-        let facts =
-            |name: &str| directive(self.sentinel_set.target, name)?.at(self.reported.identity.version);
-        for setting in self.monitor.settings.list() {
-            let facts = facts(&setting.name);
-            let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
-            if let Some(secret) = setting.secret() {
-                commands.push(set(option).password("", secret));
-            } else if self.scripts_allowed() || !facts.is_some_and(|facts| facts.scripts_must_be_allowed) {
-                commands.extend(setting.lines().iter().map(|arguments| {
-                    let words = [set(option).args, arguments.clone()].concat();
-                    ServerCommand { args: words, ..ServerCommand::default() }
-                }));
-            }
-        }
-        Action::Commands(commands)
+        let commands =
+            monitor_commands(self.sentinel_set, self.sentinel, self.monitor, &host, &port.to_string());
+        Action::Commands([preceding, &commands].concat())
     }
 
     /// The deployment's primary, if it is unambiguous. `None` if there is not exactly one, a server did not answer, or
@@ -181,24 +153,18 @@ impl<'s> MonitorComparison<'s> {
             if live(facts.name) == wanted {
                 continue;
             }
-            let action = if facts.scripts_must_be_allowed && !self.scripts_allowed() {
-                Action::Restart
-            } else {
-                set(option, wanted)
-            };
+            let action =
+                if facts.scripts_must_be_allowed && !scripts_allowed(self.sentinel_set, self.sentinel) {
+                    Action::Restart
+                } else {
+                    set(option, wanted)
+                };
             let difference = self.changed(facts.name, wanted, live(facts.name)).action(action);
             out.push(match declared {
                 Some(setting) => difference.with_span(setting.origin.span()),
                 None => Change { class: ChangeClass::NotInSpec, ..difference },
             });
         }
-    }
-
-    fn scripts_allowed(&self) -> bool {
-        let settings = self.sentinel_set.global_directives_for(self.sentinel);
-        settings
-            .iter()
-            .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
     }
 
     fn known_primary(&self, fields: &InfoFields) -> PrimaryMatch<'s> {
@@ -443,6 +409,52 @@ impl<'s> MonitorComparison<'s> {
             }
         }
     }
+}
+
+/// The commands that make a sentinel monitor the primary at an address, with the options in the spec.
+pub(crate) fn monitor_commands(
+    sentinel_set: &SentinelSet,
+    sentinel: &Sentinel,
+    monitor: &Monitor,
+    host: &str,
+    port: &str,
+) -> Vec<ServerCommand> {
+    let name = monitor.master_name.as_str();
+    let quorum = monitor.quorum.value.to_string();
+    let mut commands = vec![ServerCommand::new(["SENTINEL", "MONITOR", name, host, port, &quorum])];
+    let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
+    // Settings of the deployment take precedence over the credentials of the sentinel set.
+    let is_overridden = |option: &str| monitor.settings.get(option).is_some();
+    let auth = sentinel_set.auth.as_ref();
+    if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user")) {
+        commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+    }
+    if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
+        commands.push(set("auth-pass").password("", &login.password.value));
+    }
+    let facts = |name: &str| directive(sentinel_set.target, name)?.at(sentinel_set.target.versions.first);
+    for setting in monitor.settings.list() {
+        let facts = facts(&setting.name);
+        let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
+        if let Some(secret) = setting.secret() {
+            commands.push(set(option).password("", secret));
+        } else if scripts_allowed(sentinel_set, sentinel)
+            || !facts.is_some_and(|facts| facts.scripts_must_be_allowed)
+        {
+            commands.extend(setting.lines().iter().map(|arguments| {
+                let words = [set(option).args, arguments.clone()].concat();
+                ServerCommand { args: words, ..ServerCommand::default() }
+            }));
+        }
+    }
+    commands
+}
+
+fn scripts_allowed(set: &SentinelSet, sentinel: &Sentinel) -> bool {
+    let settings = set.global_directives_for(sentinel);
+    settings
+        .iter()
+        .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
 }
 
 /// `replica-announced no`.

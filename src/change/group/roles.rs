@@ -373,7 +373,7 @@ pub(in crate::change) fn ports(deployment: &Deployment, node: &Node) -> impl Ite
 }
 
 /// Whether two strings are the same host. Names are not resolved.
-pub(in crate::change) fn same_host(a: &str, b: &str) -> bool {
+pub(crate) fn same_host(a: &str, b: &str) -> bool {
     match (a.parse::<IpAddr>(), b.parse::<IpAddr>()) {
         (Ok(a), Ok(b)) => a.to_canonical() == b.to_canonical(),
         _ => a.eq_ignore_ascii_case(b),

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use super::super::args::{ConnectionArgs, TlsArgs, Via};
+use super::super::spec::LoadedSpec;
 use super::via;
 use crate::files::LocalSecrets;
 use crate::files::{read_cli_file, read_unconfined};
 use crate::live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
-use crate::model::{AnyNode, Model};
+use crate::model::AnyNode;
 use crate::servers::text::acl::Sensitive;
 
 /// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
@@ -32,7 +33,7 @@ impl ConnectionArgs {
 /// Builds the credentials, TLS settings, address overrides and timeouts for connecting to `nodes`.
 pub(in crate::cli) fn access<'s>(
     args: &ConnectionArgs,
-    model: &Model,
+    spec: &LoadedSpec,
     nodes: &[AnyNode<'_>],
     secrets: &'s LocalSecrets,
 ) -> Result<FleetAccess<'s>, String> {
@@ -47,8 +48,10 @@ pub(in crate::cli) fn access<'s>(
         login,
         tls: read_tls_settings(&args.tls)?,
         tls_cli_args: redis_cli_tls_args(&args.tls),
-        address_overrides: via::address_overrides(&args.via, model)?,
-        without_napi_ids: args.without_napi_ids,
+        address_overrides: via::address_overrides(&args.via, &spec.model)?,
+        // `up` never passes that option, and all its passwords are at hand.
+        without_napi_ids: args.without_napi_ids || spec.local.is_some(),
+        as_admin: spec.local.is_some(),
         secrets,
         read_file: &|path: &Path| read_unconfined(path).ok(),
         timeouts: args.timeouts(),

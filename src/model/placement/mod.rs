@@ -25,7 +25,7 @@ mod problem;
 mod repin;
 mod round_robin;
 mod separate;
-mod slots;
+pub(crate) mod slots;
 #[cfg(test)]
 mod tests;
 mod unpinned;

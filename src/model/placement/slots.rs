@@ -6,7 +6,7 @@ use super::{AssignedNode, PlacementProblem};
 use crate::model::{SlotRange, Slots};
 
 /// `CLUSTER_SLOTS` in cluster.h.
-pub(super) const SLOT_COUNT: u16 = 16_384;
+pub(crate) const SLOT_COUNT: u16 = 16_384;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]

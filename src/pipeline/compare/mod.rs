@@ -68,7 +68,7 @@ pub(crate) struct UpgradeRequest<'a> {
 /// An input before and after an upgrade, which was applied in memory.
 pub(crate) struct UpgradePreview {
     /// `None` if the input already has the requested version.
-    old: Option<RenderedSpec>,
+    pub(crate) old: Option<RenderedSpec>,
     pub(crate) new: RenderedSpec,
     /// What `check` reports only after the upgrade.
     pub(crate) diagnostics: Vec<UpgradeDiagnostics>,

@@ -6,6 +6,7 @@ use crate::change::{Change, Subject};
 use crate::escape::escape_controls_inline;
 use crate::report::drift::rows::{BOLD, ERROR_STYLE, GREEN, RED};
 use crate::report::table::TextTable;
+use crate::report::{drift::HumanOptions, plan};
 
 use super::{DiffReport, action_label, describe_value_change, risk, sections, summary};
 
@@ -48,6 +49,11 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
         }
         out.push('\n');
     }
+    out += &plan::human(
+        "Steps of `cachewright apply`",
+        report.steps,
+        HumanOptions { color, ..HumanOptions::default() },
+    );
     let style = if report.diff.is_empty() { GREEN } else { RED };
     out + &paint(style, &summary(report.diff.summary())) + "\n"
 }

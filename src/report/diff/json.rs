@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::change::{Action, Change, ComparedValue, Subject};
 use crate::diagnostic::{Level, Sources};
-use crate::report::json;
+use crate::report::{json, plan};
 
 use super::{DiffReport, UpgradeMessage, risk, upgrade_messages};
 
@@ -37,6 +37,7 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             })
             .collect(),
         deployments: diagnostics.chain(changes).collect(),
+        steps: plan::json(report.steps),
         summary: DiffSummaryJson {
             errors: summary.errors,
             restarted: summary.restarted,
@@ -103,6 +104,7 @@ struct DiffDocument<'a> {
     version: u32,
     nodes: Vec<DiffNodeJson<'a>>,
     deployments: Vec<DeploymentJson<'a>>,
+    steps: Vec<plan::StepJson<'a>>,
     summary: DiffSummaryJson,
 }
 

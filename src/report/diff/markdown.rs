@@ -33,5 +33,5 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             }
         }
     }
-    out
+    out + &crate::report::plan::markdown(report.steps)
 }

@@ -81,6 +81,7 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
     let diff = diff(old, new);
     emit(
         &DiffReport {
+            steps: &crate::plan::for_diff(old.model, new.model, &diff),
             diff: &diff,
             model: &specs[1].1,
             sources: &specs[1].0.sources,
@@ -119,4 +120,26 @@ fn for_reviews_and_ci() {
 fn equal_values_and_comments_change_nothing() {
     let same = OLD.replace("4gb", "4096mb").replace("[hosts]", "# The machines.\n[hosts]");
     assert_eq!(report(OLD, &same, DiffFormat::Human), "no server changes\n");
+}
+
+#[test]
+fn no_edit_is_understated() {
+    let cases = [
+        ("+@read +@write +@connection -@dangerous", "-@dangerous +@read +@write +@connection", "gains "),
+        (
+            "port = 7000\nhosts = [\"a\", \"b\", \"c\"]",
+            "port = 7000\nhosts = [\"c\", \"a\", \"b\"]",
+            "catalog: move ",
+        ),
+        (
+            "replicas = [\"b\"]",
+            "replicas = [\"b\"]\nservice.program = \"/opt/redis-server\"",
+            "sessions: restart b",
+        ),
+        ("quorum = 2", "quorum = 2, master-name = \"other\"", "make the sentinels a, b, c monitor a"),
+    ];
+    for (old, new, expected) in cases {
+        let text = report(OLD, &OLD.replace(old, new), DiffFormat::Human);
+        assert!(text.contains(expected), "{new}:\n{text}");
+    }
 }

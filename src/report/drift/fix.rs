@@ -45,11 +45,11 @@ impl DriftFix {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),
                 Err(reason) => ("by-hand", or_restart(reason)),
             },
-            Action::Risky { risk, user: Some(user), commands } => {
+            Action::Risky { risk, user: Some(user), commands, .. } => {
                 let steps = risky_user_change_steps(report, nodes, risk, user, commands);
                 ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{risk}; then {reason}"))))
             }
-            Action::Risky { risk, user: None, commands } => {
+            Action::Risky { risk, user: None, commands, .. } => {
                 let then = commands
                     .first()
                     .map_or("restart the server".to_owned(), |command| format!("use {}", command.name()));
@@ -85,7 +85,7 @@ fn risky_user_change_steps(
     let list_clients =
         shell_commands(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
     Ok(vec![
-        FixStep::Text(format!("{risk}:")),
+        FixStep::Text(format!("{risk}. See who they are:")),
         FixStep::Commands(list_clients.collect()),
         FixStep::Text("then run:".to_owned()),
         FixStep::Commands(shell_commands(report, nodes, commands)?),

@@ -10,6 +10,7 @@ use super::fix::DriftFix;
 use super::rows::{BOLD, DriftRow, ERROR_STYLE, GREEN, RowDetail, TerminalText};
 use super::{DriftReport, HumanOptions, format_live_value, format_wanted_value};
 use crate::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
+use crate::report::plan;
 
 /// If a difference affects every node of a deployment larger than this, "all N nodes" is printed without the names.
 const MAX_LISTED_NODES: usize = 8;
@@ -30,6 +31,9 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
                       next start uses the rendered files.";
         page.paragraph("", advice, anstyle::Style::new());
         page.blank_line();
+    }
+    if report.totals().differences > 0 {
+        page.text += &plan::human("Steps of `cachewright apply`", report.steps, options);
     }
     write_totals(report, &mut page, options.verbose);
     page.text

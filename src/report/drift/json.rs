@@ -8,7 +8,7 @@ use super::advice::advice;
 use super::fix::DriftFix;
 use crate::change::{AcceptedChange, Change, ComparedValue, DriftSource, NodeReport};
 use crate::diagnostic::{Sources, Span};
-use crate::report::json;
+use crate::report::{json, plan};
 
 const FORMAT: &str = "cachewright.drift";
 const VERSION: u32 = 2;
@@ -21,6 +21,7 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
         spec: &report.model.name,
         asked_at: report.queried_at,
         nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
+        steps: plan::json(report.steps),
         baseline: report.baseline.map(|baseline| BaselineJson {
             file: baseline.name,
             remarks: baseline
@@ -114,6 +115,7 @@ struct DriftDocument<'a> {
     spec: &'a str,
     asked_at: u64,
     nodes: Vec<DriftNodeJson<'a>>,
+    steps: Vec<plan::StepJson<'a>>,
     baseline: Option<BaselineJson<'a>>,
     summary: DriftSummaryJson,
 }

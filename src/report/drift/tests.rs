@@ -104,7 +104,8 @@ impl Fixture {
         let user = Change {
             subject: Subject::User("app".to_owned()),
             action: Some(Action::Risky {
-                risk: "clients that use it may lose their login or rights. See who they are".to_owned(),
+                kind: None,
+                risk: "clients that use it may lose their login or rights".to_owned(),
                 user: Some("app".to_owned()),
                 commands: vec![command(&format!("ACL SETUSER app resetkeys -@all {rules}"))],
             }),
@@ -183,6 +184,7 @@ impl Fixture {
         let baseline =
             AppliedBaseline { name: "baseline.toml", sources: &sources, diagnostics: &diagnostics };
         let report = DriftReport {
+            steps: &[],
             model,
             sources: &self.compiled.sources,
             nodes: &reports,

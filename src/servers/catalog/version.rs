@@ -280,6 +280,10 @@ impl Target {
         Target { engine, versions, build, catalog: engine.into() }
     }
 
+    pub(crate) fn release(&self) -> Release {
+        Release { engine: self.engine, versions: self.versions }
+    }
+
     /// The catalog for a running server, whose engine may differ from the declared one.
     pub(crate) fn catalog_for(&self, engine: Engine) -> Catalog {
         if engine == self.engine { self.catalog } else { engine.into() }

@@ -61,6 +61,11 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
     (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
     (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
+    (&["apply", "spec.toml", "--no-ssh", "--dry-run", "--connect-timeout", "50ms"], 1),
+    (&["failover", "spec.toml", "whole", "--no-ssh", "--connect-timeout", "50ms"], 2),
+    // tests/servers/apply starts servers.
+    (&["up", "no-such-spec.toml"], 2),
+    (&["down", "no-such-spec.toml"], 2),
     (&["upgrade", "spec.toml", "--to", "8.0"], 1),
     (&["design", "session"], 0),
     (&["graph", "spec.toml"], 0),

@@ -114,6 +114,9 @@ fn a_cluster_loses_a_replica_and_a_shard() {
         wait_for_cluster(&nodes);
         run(&nodes[3], &format!("CLUSTER REPLICATE {}", nodes[0].command_text(&["CLUSTER", "MYID"])));
         wait_for_replica(&nodes[3]);
+        super::wait::until("its primary knows its role", || {
+            nodes[0].command_text(&["CLUSTER", "NODES"]).contains("slave")
+        });
         assert_healthy(&nodes[0]);
         nodes.truncate(2);
         assert_fires(&nodes[0], "no-replica", "nothing takes over");

@@ -6,6 +6,7 @@ use cachewright::change::Action;
 use redis::Value;
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
+use crate::support::cli::run_in;
 use crate::support::fleet::wait_for_cluster;
 use crate::support::local_fleet::{LocalFleet, start_all};
 use crate::support::port::Port;
@@ -69,16 +70,16 @@ fn is_healthy(instances: &[RunningServer]) -> bool {
     })
 }
 
-/// Asserts that every difference suggests `move-slots.sh`, runs that script, and asserts that no drift remains.
-fn run_suggested_script(fleet: &LocalFleet, server: &Server) {
+/// Asserts that every difference suggests `apply`, runs it, and asserts that no drift remains.
+fn apply_as_suggested(fleet: &LocalFleet, server: &Server) {
     for difference in drift(fleet, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised =
-            matches!(&difference.action, Some(Action::Manual(text)) if text.contains("all/move-slots.sh"));
+            matches!(&difference.action, Some(Action::Manual(text)) if text.contains("cachewright apply"));
         assert!(is_advised, "{difference:?}");
     }
-    let (code, output) = fleet.run_script(server, "all/move-slots.sh", None);
-    assert_eq!(code, Some(0), "{server}: {output}");
-    assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}: {output}");
+    let run = run_in(&fleet.root(), &["apply", super::fixes::SPEC_FILE_NAME, "--no-ssh", "--yes"]);
+    assert_eq!(run.code, Some(0), "{server}: {}", run.combined_output());
+    assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}: {}", run.out);
 }
 
 #[test]
@@ -138,7 +139,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             during_migration.iter().all(|line| line.contains("changed slots 100: not moving -> moving")),
             "{during_migration:?}"
         );
-        run_suggested_script(&fleet, server);
+        apply_as_suggested(&fleet, server);
         begin_migration(from, to, slot);
         finish_migration(from, to, &primaries, slot);
         wait::until("all know of the move", || {
@@ -147,7 +148,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let moved = differences(&fleet, &DriftOptions::default());
         assert_eq!(moved.len(), 1, "{server}: {moved:?}");
         assert!(moved[0].contains("changed slots 100: shard"), "{moved:?}");
-        run_suggested_script(&fleet, server);
+        apply_as_suggested(&fleet, server);
 
         // A shard whose only replica moved to another one.
         let primary_of = |node: &RunningServer| {

@@ -75,6 +75,7 @@ pub(crate) fn drift_with_host_files(
         tls_cli_args: Vec::new(),
         address_overrides: options.via.clone(),
         without_napi_ids: options.without_napi_ids,
+        as_admin: false,
         secrets: &secrets,
         read_file: &|path: &Path| std::fs::read(path).ok(),
         timeouts: options.timeouts,

@@ -87,7 +87,9 @@ fn diffs_are_correct() {
         let old = Spec::new((*fleet.model).clone());
         let engine = old.model.deployments[0].target.engine;
         let (mut live, mut restarts, mut failures) = (Vec::new(), 0, Vec::new());
-        for directive in directives(engine) {
+        // A server without TLS accepts any key. With TLS, it refuses one that does not match its current certificate.
+        for directive in directives(engine).iter().filter(|directive| !directive.name.ends_with("-key-file"))
+        {
             match try_setting(server, &instance, &old, directive) {
                 None => {}
                 Some(Ok(Some(setting))) => live.push(setting),

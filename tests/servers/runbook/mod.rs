@@ -1,9 +1,7 @@
-//! Follows the instructions in docs/rollout.md, docs/cluster.md and docs/secrets.md on real servers.
+//! Follows the instructions in docs/rollout.md and docs/secrets.md on real servers.
 
-mod clusters;
+mod empty_primary;
 mod replication;
-mod restart;
 mod rotation;
 mod sentinels;
 mod testbed;
-mod writer;

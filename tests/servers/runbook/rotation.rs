@@ -3,7 +3,7 @@
 
 use super::replication;
 use super::testbed::{HOSTS, Login, SERVERS, Testbed};
-use crate::support::running_server::{RunningServer, command};
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 
@@ -159,46 +159,6 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
         assert_eq!(link(&testbed), "down", "{server}");
         testbed.start(SERVERS, "a");
         wait::until("it is let in", || link(&testbed) == "up");
-    });
-}
-
-/// The same steps with commands instead of restarts, in addition to rolling out the files of each step.
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn passwords_are_rotated_without_a_restart() {
-    in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut testbed = start_with_old_password(server);
-        let run_on_all = |testbed: &Testbed, command: &[&str]| {
-            for (_, instance) in testbed.servers() {
-                instance.command(command);
-                replication::reconnect_replicas(testbed, "a");
-            }
-        };
-        let (add, remove) = (format!(">{NEW}"), format!("<{OLD}"));
-        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", USER_WITH_TWO_PASSWORDS));
-        install_secrets(&testbed, &BOTH_PASSWORDS);
-        run_on_all(&testbed, &["ACL", "SETUSER", "replica", &add]);
-        testbed.roll_out(&replication_spec("REPLICA_PASSWORD_NEXT", USER_WITH_TWO_PASSWORDS));
-        run_on_all(&testbed, &["CONFIG", "SET", "masterauth", NEW]);
-        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
-        install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
-        let mut logged_in = testbed.node(SERVERS, "a").connect().unwrap();
-        command(&mut logged_in, &["AUTH", "replica", OLD]).unwrap();
-        run_on_all(&testbed, &["ACL", "SETUSER", "replica", &remove]);
-        // Existing connections stay logged in, but the old password no longer works for new ones.
-        assert!(command(&mut logged_in, &["PING"]).is_ok(), "{server}");
-        // After a restart, the files give the same result.
-        let assert_rotated = |instance: &RunningServer| {
-            assert_eq!(
-                [OLD, NEW].map(|password| can_log_in(instance, "replica", password)),
-                [false, true],
-                "{server}"
-            );
-            assert_eq!(masterauth(instance), NEW, "{server}");
-        };
-        testbed.servers().for_each(|(_, instance)| assert_rotated(instance));
-        restart_each(&mut testbed, |_, instance| assert_rotated(instance));
-        println!("{server}: the replicas' password rotated without a restart");
     });
 }
 

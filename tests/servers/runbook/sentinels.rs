@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::replication::{self, replication_field};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
-use crate::support::fleet::{sentinel_master_field, wait_for_sentinel};
+use crate::support::fleet::sentinel_master_field;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tls::Certificates;
@@ -119,13 +119,6 @@ impl SentinelFleet {
         assert_ne!(new, old, "{}", self.testbed.server);
         new
     }
-
-    /// Waits until a sentinel knows the replicas, and only those other sentinels that run.
-    #[track_caller]
-    fn wait_until_forgotten(&self, host: &'static str) {
-        let (servers, sentinels) = (self.testbed.servers().count(), self.sentinels().count());
-        wait_for_sentinel(self.testbed.node(SENTINELS, host), SERVERS, servers - 1, sentinels - 1);
-    }
 }
 
 /// The spec with these lines for sentinels and servers in place of `KEYS`.
@@ -221,38 +214,6 @@ fn priorities(printed: redis::Value) -> Vec<String> {
         .flatten()
         .filter_map(|(name, value)| (name == "slave-priority").then_some(value))
         .collect()
-}
-
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_sentinel_is_removed_from_a_set() {
-    in_parallel(servers(), |server| {
-        let mut fleet = SentinelFleet::start(server, &sentinel_spec("", ""));
-        // A failover needs both of two sentinels, so no host may fail.
-        let two =
-            sentinel_spec("", "").replacen("hosts = [\"a\", \"b\", \"c\"]", "hosts = [\"a\", \"b\"]", 1);
-        fleet.testbed.roll_out(&two.replace("survives = \"host\"", "survives = \"nothing\""));
-        fleet.testbed.stop(SENTINELS, "c");
-        for host in ["a", "b"] {
-            assert_eq!(
-                sentinel_master_field(fleet.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels")
-                    .as_deref(),
-                Some("2")
-            );
-        }
-        for host in ["a", "b"] {
-            fleet.testbed.node(SENTINELS, host).command(&["SENTINEL", "RESET", "*"]);
-            fleet.wait_until_forgotten(host);
-        }
-        fleet.wait_until_stable();
-        // It stays like this after a restart.
-        for host in ["a", "b"] {
-            fleet.testbed.start(SENTINELS, host);
-        }
-        fleet.wait_until_stable();
-        fleet.fail_over();
-        println!("{server}: two of three sentinels failed over");
-    });
 }
 
 /// A sentinel without saved state only contacts the spec's `initial-primary`, so that must be the current primary.

@@ -133,16 +133,16 @@ impl Testbed {
     #[track_caller]
     pub(crate) fn run_start_check(&self, dir: &str, host: &str) -> String {
         let mut command = Command::new("sh");
-        command.arg(self.script(dir, host)).arg("--check").env("CACHEWRIGHT_SECRETS", self.secrets_file());
+        command
+            .arg(self.script(dir, host))
+            .arg("--check")
+            .arg(&self.server.binary)
+            .env("CACHEWRIGHT_SECRETS", self.secrets_file());
         // Its unit has the path of the server binary, and the client is in the same directory.
         let output = command.env("CACHE_CLI", self.server.client.as_ref().unwrap()).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(output.status.success(), "{}: {printed}", self.server);
         printed
-    }
-
-    pub(crate) fn sentinel_port(&self) -> u16 {
-        self.ports[1].number()
     }
 
     /// Starts the servers of these hosts.

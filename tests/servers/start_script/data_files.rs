@@ -62,7 +62,8 @@ impl Testbed {
 
     /// The output of `--check` while the server runs.
     fn check(&self) -> String {
-        let output = self.script.command(&["--check"]).output().unwrap();
+        let output =
+            self.script.command(&["--check", self.server.binary.to_str().unwrap()]).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(
             output.status.success(),

@@ -1,0 +1,148 @@
+# What cachewright runs on a host, in one bash as root. ssh.rs sends this text, and then requests to call its functions.
+#
+# A request is the number of words and then the words, each followed by a NUL byte. The reply is one line: the output in
+# base64, and the exit status. The words only reach builtins, so secrets among them never show in a process list.
+
+set -u -o pipefail
+umask 022
+cd /
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+
+# as_user USER GROUP COMMAND...
+as_user() {
+    local uid gid
+    uid=$(id -u -- "$1" 2>/dev/null) || { echo "there is no user $1" && return 1; }
+    gid=$(group_id "$1" "$2") || { echo "there is no group $2" && return 1; }
+    setpriv --reuid "$uid" --regid "$gid" --init-groups env -i PATH="$PATH" LC_ALL=C "${@:3}"
+}
+
+# group_id USER GROUP: without a group, that of the user.
+group_id() {
+    if [ -n "$2" ]; then getent group -- "$2" | cut -d : -f 3; else id -g -- "$1"; fi
+}
+
+# read_files USER GROUP PATH...: prints a line for each file, in base64 or `-`.
+read_files() {
+    # shellcheck disable=SC2016 # for the inner shell
+    as_user "$1" "$2" sh -c 'for path; do [ -f "$path" ] && base64 -w 0 -- "$path" 2>/dev/null || printf -; echo; done' sh "${@:3}" ||
+        true
+}
+
+# Copies standard input to the file $1, with mode $2 and group $3.
+# shellcheck disable=SC2016
+write_atomic='umask 077 && new=$(mktemp "${1%/*}/.new.XXXXXX") || exit
+    cat >"$new" && chgrp "$3" "$new" && chmod "$2" "$new" && sync "$new" && mv -fT "$new" "$1" || { rm -f "$new"; exit 1; }'
+
+# write_files private|shared USER GROUP [PATH MODE CONTENT]...
+write_files() {
+    local kind=$1 user=$2 group=$3 gid
+    gid=$(group_id "$user" "$group") || return
+    for ((i = 4; i < $#; i += 3)); do
+        local path=${*:i:1} mode=${*:i+1:1} content=${*:i+2:1}
+        if [ "$kind" = private ]; then
+            [ -d "${path%/*}" ] || install -d -m 0700 -o "$user" -g "$gid" "${path%/*}" || return
+            printf %s "$content" | as_user "$user" "$group" sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
+        else
+            mkdir -p "${path%/*}" && printf %s "$content" | sh -c "$write_atomic" sh "$path" "$mode" "$gid" || return
+        fi
+    done
+}
+
+# Prints the name of each unit, and its text in base64.
+rendered_units() {
+    local path
+    for path in /etc/systemd/system/*.service; do
+        ! grep -qs '^X-Cachewright=' "$path" || echo "${path##*/} $(base64 -w 0 "$path")"
+    done
+}
+
+unit() {
+    local facts pid
+    facts=$(systemctl show -p ActiveState,SubState,Job,UnitFileState,NeedDaemonReload,MainPID -- "$1") || return
+    pid=$(sed -n 's/^MainPID=//p' <<<"$facts")
+    echo "$facts"
+    echo "Stamp=$(readlink "/run/$1.started")"
+    awk '/^Max open files/ { print "OpenFiles=" $4 }' "/proc/$pid/limits" 2>/dev/null || true
+}
+
+# reload UNIT SYSCTL-FILE ENABLE
+reload() {
+    # In a container, the kernel settings belong to its host.
+    sysctl -q -p "$2" >/dev/null 2>&1
+    [ -z "$3" ] || systemctl enable -q --no-reload -- "$1" || return
+    systemctl daemon-reload
+}
+
+# start UNIT REPLACED-UNIT
+start() {
+    [ -z "$2" ] || systemctl disable -q --now -- "$2" || return
+    systemctl reset-failed -- "$1" 2>/dev/null
+    systemctl is-enabled -q -- "$1" || systemctl enable -q -- "$1" || return
+    systemctl restart --no-block -- "$1"
+}
+
+remove() {
+    systemctl disable -q --no-reload --now -- "$1" && rm -f "/etc/systemd/system/$1" "/run/$1.started" && systemctl daemon-reload
+}
+
+log() {
+    journalctl -q --no-pager -o cat -n 12 -u "$1"
+}
+
+unit_of() {
+    local unit
+    unit=$(grep -so '[^/]*\.service' "/proc/$1/cgroup" | tail -n 1)
+    [ -z "$unit" ] || [ "$(systemctl show -p MainPID --value -- "$unit")" != "$1" ] || echo "$unit"
+}
+
+# drop_in_values UNIT PREFIX. `systemctl cat` would need the unit itself, which may not be installed yet.
+drop_in_values() {
+    cat "/etc/systemd/system/$1.d/"*.conf 2>/dev/null | sed -n "s/^$2//p"
+    true
+}
+
+# Fails with 3 if the unit has none.
+secrets_file() {
+    local path
+    path=$(drop_in_values "$1" '\(LoadCredential=secrets.env:\|Environment=CACHEWRIGHT_SECRETS=\)' | tail -n 1)
+    [ -z "$path" ] || { cat -- "$path"; return; }
+    path=$(drop_in_values "$1" 'LoadCredentialEncrypted=secrets.env:' | tail -n 1)
+    [ -n "$path" ] || return 3
+    systemd-creds decrypt --name=secrets.env "$path" -
+}
+
+environment_files() {
+    drop_in_values "$1" 'EnvironmentFile=-\?' | while IFS= read -r path; do
+        cat -- "$path" 2>/dev/null
+        echo
+    done
+}
+
+resolve() {
+    getent ahosts -- "$1" | awk '$2 == "STREAM" { print $1 }'
+}
+
+# lock HOLDER: fails with 3, and prints the holder, if it is taken. It lasts as long as descriptor 9 is open.
+lock() {
+    flock -w 2 9 || { cat "$lock_file" && return 3; }
+    echo "$1" >"$lock_file"
+}
+
+# serve SPEC. The client sends an empty request from time to time, so this ends and frees the lock if the connection is cut.
+serve() {
+    local count word words
+    [ -d /run/systemd/system ] || { echo 'systemd is not running' >&2 && exit 1; }
+    lock_file=/run/cachewright/$1.lock
+    mkdir -p /run/cachewright && exec 9>>"$lock_file" || exit
+    echo cachewright-ready
+    while IFS= read -r -d '' -t 45 count; do
+        words=()
+        for ((i = 0; i < count; i++)); do
+            IFS= read -r -d '' -t 45 word || exit
+            words+=("$word")
+        done
+        [ "$count" -gt 0 ] || continue
+        "${words[@]}" 2>&1 </dev/null | base64 -w 0
+        echo " ${PIPESTATUS[0]}"
+    done
+}

@@ -1,0 +1,84 @@
+//! A spec's whole fleet on this machine, for `up`, `down` and `--local`. Everything that it has is in one directory.
+
+mod binaries;
+mod credentials;
+mod rewrite;
+
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+
+pub(crate) use binaries::{Binaries, VersionNote};
+
+use super::Error;
+use super::host::process::ProcessHost;
+use super::host::{Host, HostError};
+
+const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
+
+pub(crate) struct LocalFleet {
+    pub dir: PathBuf,
+}
+
+impl LocalFleet {
+    /// The fleet of the spec with this name, whether it exists or not.
+    pub(crate) fn new(spec: &str) -> Result<Self, String> {
+        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+        let state = || variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+        let parent = variable(DIR_VARIABLE).or_else(|| Some(state()?.join("cachewright")));
+        let dir = parent.and_then(|parent| std::path::absolute(parent.join(spec)).ok());
+        match dir.filter(|dir| dir.to_str().is_some_and(crate::spec::is_plain_path)) {
+            Some(dir) => Ok(LocalFleet { dir }),
+            None => Err(format!(
+                "set {DIR_VARIABLE} to a directory for local servers, with only letters, digits and `-_.+@:/` in its path"
+            )),
+        }
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.path("lock").exists()
+    }
+
+    /// Has a file for each secret.
+    pub(crate) fn secrets_dir(&self) -> PathBuf {
+        self.path("secrets")
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
+    }
+
+    /// Creates the fleet's directory if necessary. Other runs are refused until the result is dropped.
+    pub(crate) fn lock(&self) -> Result<File, Error> {
+        let open = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.dir)
+            .and_then(|()| File::create(self.path("lock")));
+        let file = open.map_err(|error| Error::unreachable(&self.dir.to_string_lossy(), &error.into()))?;
+        file.try_lock().map_err(|_| Error::Locked("a process on this machine".to_owned()))?;
+        Ok(file)
+    }
+
+    pub(crate) fn host(&self, address: &str) -> Box<dyn Host> {
+        Box::new(ProcessHost { dir: self.path("units").join(address) })
+    }
+
+    /// Kills all servers, deletes everything, and returns how many were running.
+    pub(crate) fn destroy(&self) -> Result<usize, HostError> {
+        let hosts = fs::read_dir(self.path("units"))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| ProcessHost { dir: entry.path() });
+        let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
+        for name in ["units", "files", "data", "secrets", "tls"] {
+            fs::remove_dir_all(self.path(name))
+                .or_else(|error| if self.path(name).exists() { Err(error) } else { Ok(()) })?;
+        }
+        fs::remove_file(self.path("lock"))?;
+        // It stays if the user has put something else there.
+        let _ = fs::remove_dir(&self.dir);
+        Ok(count)
+    }
+}

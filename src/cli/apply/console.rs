@@ -1,0 +1,87 @@
+//! Asks for confirmation, and prints a line for each step.
+
+use std::io::IsTerminal;
+use std::time::{Duration, Instant};
+
+use crate::apply::Console;
+use crate::cli::output::Output;
+use crate::diagnostic::pluralize;
+use crate::plan::{Step, Unmet};
+use crate::report;
+
+/// Shorter waits are normal, and not worth a line.
+const REPORT_WAIT_AFTER: Duration = Duration::from_secs(3);
+
+pub(super) struct Terminal<'o> {
+    output: &'o mut Output,
+    yes: bool,
+    /// Whether the line of a step still lacks its result.
+    is_line_open: bool,
+    /// The reasons for waiting that were shown since the last step.
+    reported: Vec<Unmet>,
+    finished: usize,
+    start: Instant,
+}
+
+impl<'o> Terminal<'o> {
+    pub(super) fn new(output: &'o mut Output, yes: bool) -> Self {
+        Terminal {
+            output,
+            yes,
+            is_line_open: false,
+            reported: Vec::new(),
+            finished: 0,
+            start: Instant::now(),
+        }
+    }
+
+    fn end_line(&mut self) {
+        if std::mem::take(&mut self.is_line_open) {
+            self.output.print("\n");
+        }
+    }
+
+    /// Returns the summary for a successful run.
+    pub(super) fn finish(mut self) -> String {
+        self.end_line();
+        match self.finished {
+            0 => "nothing to do\n".to_owned(),
+            count => format!("\ndone: {} in {}s\n", pluralize(count, "step"), self.start.elapsed().as_secs()),
+        }
+    }
+}
+
+impl Console for Terminal<'_> {
+    fn confirm(&mut self, steps: &[Step]) -> bool {
+        self.end_line();
+        let title = if self.finished == 0 { "Plan" } else { "\nThe plan has grown" };
+        self.output.print(report::plan::human(title, steps, self.output.human_options()));
+        if self.yes || !std::io::stdin().is_terminal() {
+            return self.yes;
+        }
+        self.output.eprint("Carry out this plan? [y/N] ");
+        let answer = std::io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+        matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
+    }
+
+    fn waiting(&mut self, group: &str, reason: &Unmet, elapsed: Duration) {
+        if elapsed >= REPORT_WAIT_AFTER && !self.reported.contains(reason) {
+            self.end_line();
+            self.output.print(format!("  waiting for {group}: {reason}\n"));
+            self.reported.push(reason.clone());
+        }
+    }
+
+    fn started(&mut self, step: &Step) {
+        self.end_line();
+        self.output.print(format!("{}: {} ...", step.group, report::plan::describe(step)));
+        self.is_line_open = true;
+        self.reported.clear();
+    }
+
+    fn finished(&mut self, _: &Step, elapsed: Duration) {
+        let indent = if std::mem::take(&mut self.is_line_open) { " " } else { "  " };
+        self.output.print(format!("{indent}done ({:.1}s)\n", elapsed.as_secs_f32()));
+        self.finished += 1;
+    }
+}

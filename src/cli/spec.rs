@@ -1,0 +1,116 @@
+//! Loads the spec for a command that works on running servers.
+
+use std::path::Path;
+
+use super::args::FileAccessArgs;
+use super::exit::Exit;
+use super::output::Output;
+use crate::apply::local::LocalFleet;
+use crate::check::Checked;
+use crate::files::LocalSecrets;
+use crate::model::Model;
+use crate::pipeline::clock::today;
+use crate::pipeline::input::Input;
+use crate::pipeline::{Compiled, local};
+use crate::render::{Artifact, RenderOptions, render_all};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Strictness {
+    /// As for `render`.
+    NoErrors,
+    /// Only a spec that cannot be resolved is refused, and findings are only printed then.
+    AllowLints,
+}
+
+pub(super) struct LoadedSpec {
+    pub(super) model: Checked<Model>,
+    /// Without its model.
+    pub(super) compiled: Compiled,
+    /// Set if the model was rewritten for this machine.
+    pub(super) local: Option<LocalFleet>,
+    input: Input,
+}
+
+impl LoadedSpec {
+    /// Compiles a spec, or prints its errors.
+    pub(super) fn load(
+        path: &Path,
+        file_access: &FileAccessArgs,
+        strictness: Strictness,
+        output: &mut Output,
+    ) -> Result<Self, Exit> {
+        let input = Input::spec(path, file_access.policy());
+        let compiled = input.compile(today());
+        Self::new(input, compiled, strictness, output)
+    }
+
+    /// For the commands that change nothing.
+    pub(super) fn for_reading(
+        path: &Path,
+        file_access: &FileAccessArgs,
+        is_local: bool,
+        output: &mut Output,
+    ) -> Result<Self, Exit> {
+        let spec = Self::load(path, file_access, Strictness::AllowLints, output)?;
+        if is_local { spec.into_running_local(output) } else { Ok(spec) }
+    }
+
+    fn new(
+        input: Input,
+        mut compiled: Compiled,
+        strictness: Strictness,
+        output: &mut Output,
+    ) -> Result<Self, Exit> {
+        let is_refused = strictness == Strictness::NoErrors && compiled.diagnostics.has_errors();
+        if !is_refused && let Some(model) = compiled.take_checked_model() {
+            return Ok(LoadedSpec { model, compiled, local: None, input });
+        }
+        output.print_diagnostics(&compiled);
+        if compiled.unreadable {
+            return Err(Exit::Usage);
+        }
+        output.eprint("no server was contacted: fix the errors in the spec first\n");
+        Err(Exit::Findings)
+    }
+
+    pub(super) fn into_local(self, output: &mut Output) -> Result<Self, Exit> {
+        let fleet = LocalFleet::new(&self.model.name).map_err(|error| output.usage_error(&error))?;
+        let spec =
+            local::compile(&self.input, &self.model, &fleet).map_err(|error| output.usage_error(&error))?;
+        for note in &spec.notes {
+            let found = note.found.map(|found| found.to_string()).unwrap_or_default();
+            output.eprint(format!(
+                "warning: `{}` runs on {found}, not {}: {}\n",
+                note.group,
+                note.wanted,
+                note.advice()
+            ));
+        }
+        Ok(LoadedSpec {
+            local: Some(fleet),
+            ..Self::new(self.input, spec.compiled, Strictness::AllowLints, output)?
+        })
+    }
+
+    /// Like [`Self::into_local`], but `up` must have run.
+    pub(super) fn into_running_local(self, output: &mut Output) -> Result<Self, Exit> {
+        if LocalFleet::new(&self.model.name).is_ok_and(|fleet| !fleet.exists()) {
+            return Err(output.usage_error(&format!(
+                "`{}` does not run on this machine: start it with `cachewright up`",
+                self.model.name
+            )));
+        }
+        self.into_local(output)
+    }
+
+    pub(super) fn secrets(&self) -> Result<LocalSecrets, String> {
+        self.local
+            .as_ref()
+            .map_or_else(LocalSecrets::read, |local| Ok(LocalSecrets::in_dir(local.secrets_dir())))
+    }
+
+    pub(super) fn render(&self, output: &mut Output) -> Result<Vec<Artifact>, Exit> {
+        render_all(&self.model, &RenderOptions::default())
+            .map_err(|errors| super::render::print_errors(&errors, &self.compiled, output))
+    }
+}

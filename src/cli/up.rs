@@ -1,0 +1,83 @@
+//! `cachewright up` and `cachewright down`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::ValueEnum;
+
+use super::apply::{self, RunArgs};
+use super::args::{ConnectionArgs, FileAccessArgs};
+use super::exit::Exit;
+use super::output::Output;
+use super::spec::{LoadedSpec, Strictness};
+use crate::apply::local::LocalFleet;
+use crate::change::Risk;
+use crate::diagnostic::pluralize;
+use crate::plan::Goal;
+use crate::report;
+
+const WAIT: Duration = Duration::from_mins(1);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct LocalArgs {
+    /// The spec
+    #[arg(value_name = "SPEC")]
+    spec: PathBuf,
+
+    #[command(flatten)]
+    file_access: FileAccessArgs,
+}
+
+pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
+    let spec = LoadedSpec::load(&args.spec, &args.file_access, Strictness::AllowLints, output);
+    let spec = match spec.and_then(|spec| spec.into_local(output)) {
+        Ok(spec) => spec,
+        Err(exit) => return exit,
+    };
+    let run = RunArgs {
+        dry_run: false,
+        yes: true,
+        // Nothing here is worth keeping.
+        allow: Risk::value_variants().to_vec(),
+        wait: WAIT,
+        local: true,
+        no_ssh: false,
+        ssh_config: None,
+        file_access: FileAccessArgs::default(),
+        access: ConnectionArgs::default(),
+    };
+    let exit = apply::run(&spec, &[], &run, &|_| Ok(Goal::Everything), output);
+    if let (Exit::Clean, Some(fleet)) = (exit, &spec.local) {
+        output.print(report::local::how_to_connect(&spec.model, fleet, &args.spec));
+    }
+    exit
+}
+
+pub(super) fn down(args: &LocalArgs, output: &mut Output) -> Exit {
+    // The name is enough, so an edit that broke the spec does not keep its servers running.
+    let compiled = args.file_access.compile_spec(&args.spec);
+    let Some(name) = compiled.model.as_ref().map(|model| &model.name).filter(|name| !name.is_empty()) else {
+        output.print_diagnostics(&compiled);
+        return Exit::Usage;
+    };
+    let fleet = match LocalFleet::new(name) {
+        Ok(fleet) if fleet.exists() => fleet,
+        Ok(_) => {
+            output.print(format!("`{name}` does not run on this machine\n"));
+            return Exit::Clean;
+        }
+        Err(error) => return output.usage_error(&error),
+    };
+    match fleet.lock().map(|_lock| fleet.destroy()) {
+        Ok(Ok(count)) => {
+            output.print(format!(
+                "stopped {}, and deleted {}\n",
+                pluralize(count, "server"),
+                fleet.dir.display()
+            ));
+            Exit::Clean
+        }
+        Ok(Err(error)) => output.usage_error(&format!("cannot remove {}: {error}", fleet.dir.display())),
+        Err(error) => apply::fail(&error, output),
+    }
+}

@@ -1,0 +1,34 @@
+//! Compiles a spec for the fleet that `up` runs on this machine.
+
+use super::clock::today;
+use super::input::Input;
+use super::{Compiled, compile_layers};
+use crate::apply::local::{Binaries, LocalFleet, VersionNote};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
+use crate::spec::{self, Layers};
+
+pub(crate) struct LocalSpec {
+    pub compiled: Compiled,
+    /// The groups that run another version than they declare.
+    pub notes: Vec<VersionNote>,
+}
+
+/// `model` is what `input` compiles to. Fails if a kind of server is not installed.
+pub(crate) fn compile(input: &Input, model: &Model, fleet: &LocalFleet) -> Result<LocalSpec, String> {
+    let binaries = Binaries::find();
+    let notes = binaries.differences(model);
+    let missing = notes.iter().filter(|note| note.found.is_none());
+    let missing: Vec<String> =
+        missing.map(|note| format!("`{}` needs {}: {}", note.group, note.wanted, note.advice())).collect();
+    if !missing.is_empty() {
+        return Err(missing.join("\nerror: "));
+    }
+    let mut diagnostics = Diagnostics::default();
+    let mut layers: Layers = spec::load(input.name(), &input.reader, &mut diagnostics);
+    fleet.rewrite(&mut layers.root, model, &binaries)?;
+    Ok(LocalSpec {
+        compiled: compile_layers(layers, diagnostics, Some(&input.reader), today(), |_| ()),
+        notes,
+    })
+}

@@ -1,0 +1,117 @@
+//! The steps that concern one node at a time: files, settings, starting and removing.
+
+use super::group::{Activity, GroupKind, Member, Status};
+use super::step::{Operation, Phase, Warning};
+use super::work::Update;
+use super::{Condition, Goal, Planner, Unpredictable};
+use crate::change::Risk;
+
+impl Planner<'_> {
+    /// Stops at whatever needs a person, or hides the state of a server.
+    pub(super) fn settle(&mut self) -> Result<(), Unpredictable> {
+        let can_start = *self.goal == Goal::Everything;
+        let mut outcome = Ok(());
+        for member in self.members(|member| member.is_selected && can_start) {
+            for blocker in member.work.blockers {
+                outcome = Err(self.block(&member.name, blocker));
+            }
+        }
+        outcome?;
+        let unsettled = self.names(|member| match member.status {
+            Status::Running => false,
+            Status::Busy(_) => true,
+            Status::Stopped => member.is_selected && member.is_declared && !can_start,
+            Status::Unresponsive(_) => member.is_selected && member.is_declared,
+        });
+        self.wait(Phase::Settle, unsettled, &[Condition::Responds])?;
+        let in_failover =
+            self.group.watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
+        self.wait(
+            Phase::Settle,
+            self.names(|member| in_failover && member.is_declared),
+            &[Condition::NoFailover],
+        )
+    }
+
+    pub(super) fn update_nodes(&mut self) {
+        self.configure(Phase::Grant);
+        self.add(
+            Phase::Install,
+            self.names(|member| member.is_selected && member.work.needs_install),
+            Operation::Install,
+        );
+        self.configure(Phase::Configure);
+        self.configure(Phase::Revoke);
+    }
+
+    /// Adds one step for all nodes that need the same updates.
+    fn configure(&mut self, phase: Phase) {
+        let mut batches: Vec<(Vec<Update>, Vec<String>)> = Vec::new();
+        for Member { name, mut work, .. } in self.members(|member| member.is_selected) {
+            work.updates.retain(|update| update.phase == phase);
+            match batches.iter_mut().find(|(updates, _)| *updates == work.updates) {
+                Some((_, nodes)) => nodes.push(name),
+                None if work.updates.is_empty() => {}
+                None => batches.push((work.updates, vec![name])),
+            }
+        }
+        for (updates, nodes) in batches {
+            let risks: Vec<Warning> = updates.iter().filter_map(|update| update.risk.clone()).collect();
+            self.add(phase, nodes, Operation::Configure(updates)).risks(risks);
+        }
+    }
+
+    pub(super) fn start_nodes(&mut self) -> Result<(), Unpredictable> {
+        let is_sentinel = self.group.kind == GroupKind::Sentinels;
+        let phase = if is_sentinel { Phase::StartSentinels } else { Phase::Start };
+        let stopped = self
+            .members(|member| member.is_declared && member.is_selected && member.status == Status::Stopped);
+        let (new, old): (Vec<_>, Vec<_>) = stopped.into_iter().partition(|member| member.is_new);
+        // `start.sh` only lets a former primary start once it can ask its replicas whether they have keys.
+        for is_primary in [false, true] {
+            let names =
+                old.iter().filter(|member| member.is_primary() == is_primary).map(|member| &member.name);
+            self.add(phase, names, Operation::Start).until(&[Condition::Responds]);
+        }
+        let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
+        let mut primary = self.group.primary().map(|primary| primary.name.clone());
+        if let GroupKind::Replicated { initial_primary } = self.group.kind.clone()
+            && primary.is_none()
+        {
+            let first: Vec<String> =
+                new.extract_if(.., |name| *name == initial_primary && old.is_empty()).collect();
+            self.add(phase, first, Operation::Start).until(&[Condition::Responds]);
+            self.simulate(&initial_primary, |member| member.status = Status::Running);
+            primary = Some(initial_primary);
+        }
+        self.add(phase, &new, Operation::Start).until(&[Condition::Responds]);
+        for name in new {
+            self.simulate(&name, |member| member.status = Status::Running);
+            if let Some(primary) = &primary {
+                self.simulate_replica(&name, primary);
+            }
+        }
+        let has_roles = matches!(self.group.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_));
+        if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
+    }
+
+    pub(super) fn remove_undeclared(&mut self) {
+        self.replace_undeclared_primary();
+        let has_units = *self.goal == Goal::Everything;
+        for member in self.members(|member| has_units && !member.is_declared && member.has_unit) {
+            if member.status == Status::Stopped {
+                self.add(Phase::Remove, [member.name], Operation::Remove);
+                continue;
+            }
+            let reason = match self.group.kind {
+                GroupKind::Standalone | GroupKind::Memcached => "no other server has its data",
+                _ => "clients that use its address can no longer connect",
+            };
+            self.add_disruptive(Phase::Remove, &member.name, Operation::Remove)
+                .risks([Warning::new(Risk::Removal, reason)]);
+            self.simulate(&member.name, |member| member.status = Status::Stopped);
+        }
+        self.forget_undeclared();
+        self.reset_sentinels();
+    }
+}

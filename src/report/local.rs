@@ -1,0 +1,59 @@
+//! How to use the servers that `up` has started.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use crate::apply::local::LocalFleet;
+use crate::live::declared_address;
+use crate::model::{AnyNode, Model, Topology, User};
+use crate::render::client_binary;
+use crate::spec::SecretRef;
+
+/// `model` is the rewritten one, whose paths need no quotes.
+pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String {
+    let nodes: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
+    let mut text = String::new();
+    // Writing to a String cannot fail.
+    for group in nodes.chunk_by(|a, b| a.group_dir() == b.group_dir()) {
+        let addresses: Vec<String> =
+            group.iter().map(|node| declared_address(model, node).to_string()).collect();
+        let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
+        text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
+    }
+    let _ = write!(
+        text,
+        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down {}` deletes everything.\n",
+        fleet.dir.display(),
+        spec.display()
+    );
+    text
+}
+
+fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {
+    let (admin, is_cluster) = match node {
+        AnyNode::Server(deployment, _) => {
+            (deployment.admin(), matches!(deployment.topology, Topology::Cluster { .. }))
+        }
+        AnyNode::Sentinel(..) => (None, false),
+        AnyNode::Memcached(..) => return None,
+    };
+    let mut words = Vec::new();
+    if let Some(SecretRef::File(name) | SecretRef::Env(name)) =
+        admin.and_then(User::plain_password).or_else(|| node.setting("requirepass")?.secret())
+    {
+        words.push(format!("REDISCLI_AUTH=$(cat {})", fleet.secrets_dir().join(name).display()));
+    }
+    let (address, client) = (declared_address(model, node), client_binary(node.target().engine));
+    let beside = Path::new(&node.service().binary).with_file_name(client);
+    words.push(format!("{} -h {} -p {}", beside.display(), address.host, address.port));
+    words.extend(is_cluster.then(|| "-c".to_owned()));
+    words.extend(admin.map(|admin| format!("--user {}", admin.name.value)));
+    if let Some(tls) = node.tls() {
+        let files =
+            [("--tls --cacert", &tls.ca_cert_file), ("--cert", &tls.cert_file), ("--key", &tls.key_file)];
+        words.extend(
+            files.into_iter().filter_map(|(option, path)| Some(format!("{option} {}", path.as_ref()?.value))),
+        );
+    }
+    Some(words.join(" "))
+}

@@ -1,0 +1,194 @@
+//! Each kind of change, on this machine.
+
+use std::path::Path;
+
+use crate::support::cli::{Run, cachewright, capture};
+use crate::support::files::repo_path;
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
+use crate::support::site::{Site, Spec, Topology};
+
+fn run_locally(dir: &Path, spec: &Path, args: &[&str]) -> Run {
+    let mut command = cachewright();
+    command.env("CACHEWRIGHT_LOCAL_DIR", dir).env("CACHEWRIGHT_SERVERS", repo_path(".servers"));
+    capture(command.arg(args[0]).arg(spec).args(&args[1..]))
+}
+
+/// The oldest versions that can hand over the primary role.
+fn oldest() -> Vec<&'static Server> {
+    Servers::get_each(&[(Engine::Redis, "6.2"), (Engine::Valkey, "8.0")])
+}
+
+pub(super) fn newest(engine: Engine) -> &'static Server {
+    Servers::by_engine(engine).last().unwrap()
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_shop_example_runs_without_drift() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| run_locally(dir.path(), &repo_path("examples/shop/production.toml"), args);
+    let up = run(&["up"]);
+    let login = up.out.lines().find(|line| line.contains("SESSIONS_ADMIN")).unwrap_or("false");
+    let ping = capture(std::process::Command::new("sh").args(["-c", &format!("{login} PING")]));
+    let [drift, analyze, again, down] =
+        [&["drift", "--local"][..], &["analyze", "--local"], &["apply", "--local"], &["down"]].map(run);
+    assert_eq!(up.code, Some(0), "{}", up.combined_output());
+    assert_eq!(ping.out, "PONG\n");
+    assert_eq!((drift.code, analyze.code), (Some(0), Some(0)), "{}{}", drift.out, analyze.out);
+    assert_eq!(again.out, "nothing to do\n");
+    assert!(down.out.starts_with("stopped 16 servers"), "{}", down.combined_output());
+    assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn memcached_changes_live_or_one_server_at_a_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |config: &str, args: &[&str]| {
+        let hosts = "hosts = { a.address = \"10.0.0.1\", b.address = \"10.0.0.2\" }";
+        let servers = format!(
+            "memcached.pages = {{ version = \"1.6\", hosts = [\"a\", \"b\"], config = {{ {config} }} }}"
+        );
+        let spec = dir.path().join("spec.toml");
+        std::fs::write(&spec, format!("format = 1\nname = \"pages\"\n{hosts}\n{servers}\n")).unwrap();
+        run_locally(dir.path(), &spec, args).combined_output()
+    };
+    let (apply, restarting) = (["apply", "--local", "--yes"], "memory-limit = 32, threads = 2");
+    let [up, live, restart, drift, _] = [
+        run("memory-limit = 16", &["up"]),
+        run("memory-limit = 32", &apply),
+        run(restarting, &apply),
+        run(restarting, &["drift", "--local"]),
+        run("", &["down"]),
+    ];
+    assert!(
+        live.contains("set memory-limit to 32 on a, b ... done") && !live.contains("restart"),
+        "{up}{live}"
+    );
+    assert_eq!(restart.matches("for threads ... done").count(), 2, "{restart}");
+    assert!(drift.starts_with("no drift"), "{drift}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords() {
+    in_parallel(oldest(), |server| {
+        let mut site = Site::local(Spec::new(server, Topology::Sentinel));
+        let writer = site.writer();
+        site.spec.server = newest(server.engine);
+        site.apply("irreversible");
+        let process = site.info("h1", "run_id");
+        site.spec.secrets += 1;
+        site.spec.set("hz", 20);
+        site.apply("lockout");
+        assert_eq!(site.info("h1", "run_id"), process, "live changes restart no server");
+        writer.finish();
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_primary_and_a_sentinel_are_replaced() {
+    let mut site = Site::local(Spec {
+        has_tls: true,
+        ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel)
+    });
+    let writer = site.writer();
+    // The new initial primary must join as a replica.
+    (site.spec.hosts, site.spec.sentinels) = (vec![4, 2, 3], vec![2, 3, 4]);
+    let printed = site.apply("removal");
+    assert!(
+        printed.contains("switch the primary from h1") && printed.contains("forget removed servers"),
+        "{printed}"
+    );
+    writer.finish();
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn sentinels_follow_the_real_primary_under_a_new_name() {
+    let mut site = Site::local(Spec::new(newest(Engine::Valkey), Topology::Sentinel));
+    let writer = site.writer();
+    site.succeed(&["failover", "cache", "--to=h3", "--yes"]);
+    writer.finish();
+    assert_eq!(site.primaries(), ["h3"]);
+    site.spec.sentinel_options = ", master-name = \"renamed\"";
+    site.apply("lockout");
+    assert_eq!(site.primaries(), ["h3"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_replicated_set_keeps_its_primary_through_a_restart() {
+    in_parallel([Servers::get(Engine::Redis, "7.0"), newest(Engine::Valkey)], |server| {
+        let mut site = Site::local(Spec::new(server, Topology::Replicated));
+        let writer = site.writer();
+        site.succeed(&["failover", "cache", "--yes"]);
+        assert_eq!(site.primaries(), ["h2"]);
+        site.spec.set("databases", 20);
+        site.spec.persists = true;
+        site.apply("downtime");
+        assert_eq!(site.primaries(), ["h2"]);
+        writer.finish();
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_switchover_on_redis_6_0_is_a_named_risk() {
+    let site = Site::local(Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Sentinel));
+    site.writer().finish();
+    let refused = site.run(&["failover", "cache", "--yes"]);
+    assert!(refused.err.contains("--allow data-loss"), "{}", refused.combined_output());
+    site.succeed(&["failover", "cache", "--yes", "--allow=data-loss"]);
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 400));
+    site.apply("");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_cluster_grows_is_upgraded_and_shrinks() {
+    in_parallel([Servers::get(Engine::Redis, "6.0"), Servers::get(Engine::Valkey, "8.0")], |server| {
+        let mut site = Site::local(Spec::new(server, Topology::Cluster));
+        let writer = site.writer();
+        site.pin();
+        site.spec.shards = 4;
+        site.pin();
+        site.apply("");
+        let primaries = site.primaries();
+        site.spec.server = newest(server.engine);
+        site.apply("irreversible");
+        assert_eq!(site.primaries(), primaries);
+        site.spec.shards = 3;
+        site.pin();
+        site.apply("removal");
+        writer.finish();
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
+    let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Cluster));
+    let library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
+    for node in site.primaries() {
+        redis::cmd("FUNCTION").arg("LOAD").arg(library).exec(&mut site.connect(&node)).unwrap();
+    }
+    let writer = site.writer();
+    std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
+    site.spec.hosts = vec![2, 4, 1];
+    let printed = site.apply("removal");
+    let diff = crate::support::cli::run_in(&site.path(""), &["diff", "old.toml", "site.toml"]).out;
+    let plan = |text: &str| {
+        text.lines()
+            .filter(|line| line.trim_start().starts_with(char::is_numeric) && line.contains(". cache:"))
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(plan(&diff), plan(&printed));
+    assert!(printed.contains("move 546"), "{printed}");
+    for node in site.primaries() {
+        assert_eq!(site.query::<i64>(&node, "FCALL one 0"), 1);
+    }
+    writer.finish();
+}

@@ -1,0 +1,187 @@
+//! `apply` over ssh, on hosts with systemd.
+
+use std::process::Stdio;
+
+use super::changes::newest;
+use super::interruptions::{Fault, survive};
+use super::refusals::assert_refused;
+use crate::support::cli::capture;
+use crate::support::hosts::TestHost;
+use crate::support::sampling::is_exhaustive;
+use crate::support::servers::{Engine, Servers};
+use crate::support::site::{Site, Spec, Topology, password_on_hosts};
+use crate::support::wait::until;
+
+fn host(site: &Site, number: usize) -> &TestHost {
+    &site.hosts.as_ref().unwrap().hosts[number - 1]
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --hosts"]
+fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
+    let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel);
+    let mut site = Site::on_hosts(Spec { persists: true, has_tls: true, uses_host_names: true, ..spec }, 3);
+    site.apply("");
+    assert_eq!(
+        host(&site, 2).run("systemctl is-enabled redis-cache-6379 redis-sentinel-main-26379"),
+        "enabled\nenabled"
+    );
+    let writer = site.writer();
+
+    // The hosts have the secrets by now.
+    site.spec.set("maxmemory", "\"48mb\"");
+    let live = capture(site.command(&["apply", "--yes"]).env_remove("ADMIN_1").env_remove("APP"));
+    assert!(live.code == Some(0) && !live.out.contains("restart"), "{}", live.combined_output());
+    host(&site, 3).run("systemctl restart redis-cache-6379");
+    assert_eq!(site.succeed(&["apply"]).lines().last(), Some("nothing to do"));
+
+    site.renew_certificates();
+    site.spec.secrets += 1;
+    let rotation = site.apply("lockout");
+    assert!(
+        rotation.contains("reload the certificate") && !rotation.contains("cache: restart"),
+        "{rotation}"
+    );
+
+    site.spec.server = newest(Engine::Redis);
+    site.apply("irreversible");
+    writer.finish();
+    let logs = host(&site, 1).run("journalctl --no-pager");
+    assert!(logs.contains("sudo") && !logs.contains("password-of-"), "{logs}");
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --hosts"]
+fn a_cluster_grows_and_shrinks_as_root() {
+    let mut site = Site::on_hosts(Spec::new(Servers::get(Engine::Valkey, "8.1"), Topology::Cluster), 4);
+    host(&site, 2)
+        .run("echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/no.conf && systemctl reload ssh");
+    site.apply("");
+    let writer = site.writer();
+    (site.spec.hosts, site.spec.shards) = (vec![1, 2, 3, 4], 4);
+    site.apply("");
+
+    // Without ssh, the removed nodes leave the cluster, but keep running. Only their units show where they are.
+    site.spec.shards = 3;
+    let printed = site.succeed(&["apply", "--yes", "--no-ssh", "--allow=removal"]);
+    assert!(printed.contains("from the cluster") && !printed.contains("its unit"), "{printed}");
+    assert!(site.apply("removal").contains("remove its unit"));
+    let count =
+        |command: &str| (1..=4).map(|number| host(&site, number).run(command).lines().count()).sum::<usize>();
+    assert_eq!((count("pgrep -u redis || true"), count("ls /var/lib/cache")), (6, 8));
+    writer.finish();
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --hosts"]
+fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let mut site = Site::on_hosts(
+        Spec { persists: true, hosts: vec![1, 2], ..Spec::new(server, Topology::Replicated) },
+        2,
+    );
+    for number in [1, 2] {
+        let role =
+            if number == 1 { format!("replicaof {} 6379", host(&site, 2).address) } else { String::new() };
+        let password = password_on_hosts("ADMIN_1");
+        let conf = format!(
+            "dir /var/lib/cache\ndbfilename old.rdb\nrequirepass {password}\nmasterauth {password}\nrepl-diskless-sync-delay 0\n{role}"
+        );
+        let unit = format!(
+            "[Service]\nUser=redis\nExecStart={} /etc/old.conf\n[Install]\nWantedBy=multi-user.target",
+            server.binary.display()
+        );
+        host(&site, number).write("/etc/old.conf", &conf);
+        host(&site, number).write("/etc/systemd/system/old.service", &unit);
+        host(&site, number).run("install -d -o redis /var/lib/cache && systemctl enable --now old");
+    }
+    let client = format!(
+        "REDISCLI_AUTH={} {}",
+        password_on_hosts("ADMIN_1"),
+        server.client.as_ref().unwrap().display()
+    );
+    until("the old servers replicate", || {
+        host(&site, 2).run(&format!("printf 'SET key 1\\nWAIT 1 100\\n' | {client} || true")) == "OK\n1"
+    });
+
+    site.spec.set("logfile", "\"/var/log/cache/cache.log\"");
+    let run = capture(site.command(&["apply", "--yes"]).env_remove("APP"));
+    for text in [
+        "h1: redis cannot write to the directory /var/log/cache",
+        "h2: the secret APP is missing",
+        "nothing was changed",
+    ] {
+        assert_refused(&run, text);
+    }
+    host(&site, 1).run("test ! -e /etc/cachewright");
+    site.spec.config.remove("logfile");
+    assert_refused(&site.run(&["apply", "--yes"]), "old.service is stopped and disabled");
+
+    site.apply("takeover,downtime,lockout,eviction,data-loss");
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 1));
+    assert_eq!(host(&site, 1).run("systemctl is-enabled old || true"), "disabled");
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --hosts"]
+fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
+    let mut site =
+        Site::on_hosts(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) }, 4);
+    host(&site, 3).run("mkdir /var/lib/cache && mount -t tmpfs -o size=20m,uid=redis tmpfs /var/lib/cache");
+    site.apply("");
+    let writer = site.writer();
+    site.spec.set("tcp-backlog", 300);
+    host(&site, 3).run("cat /dev/zero >/var/lib/cache/filler || true");
+    assert_refused(&site.run(&["apply", "--yes", "--wait=3s"]), "disk full");
+    host(&site, 3).run("rm /var/lib/cache/filler");
+
+    let mut first = site.command(&["apply", "--yes"]).stdout(Stdio::null()).spawn().unwrap();
+    until("the first run has the lock", || {
+        host(&site, 3).run("cat /run/cachewright/site.lock").contains(&format!("process {} ", first.id()))
+    });
+    assert_refused(&site.run(&["failover", "cache", "--yes"]), "another run is changing these servers");
+    assert!(first.wait().unwrap().success());
+    writer.finish();
+    survive(&mut site, Fault::CutConnection, 2);
+}
+
+/// `scripts/test --long` makes more than 200 kills.
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --hosts"]
+fn kills_and_frozen_replicas_lose_no_write_as_root() {
+    let [old_redis, redis, old_valkey, valkey] = [
+        Servers::get(Engine::Redis, "6.2"),
+        newest(Engine::Redis),
+        Servers::get(Engine::Valkey, "8.0"),
+        newest(Engine::Valkey),
+    ];
+    let specs = [
+        Spec::new(old_redis, Topology::Sentinel),
+        Spec { persists: true, ..Spec::new(redis, Topology::Sentinel) },
+        Spec { has_tls: true, uses_host_names: true, ..Spec::new(valkey, Topology::Sentinel) },
+        Spec { has_tls: true, uses_host_names: true, ..Spec::new(redis, Topology::Replicated) },
+        Spec { persists: true, ..Spec::new(old_valkey, Topology::Replicated) },
+        Spec::new(old_redis, Topology::Cluster),
+        Spec { persists: true, has_tls: true, uses_host_names: true, ..Spec::new(redis, Topology::Cluster) },
+        Spec { persists: true, ..Spec::new(valkey, Topology::Cluster) },
+    ];
+    let (count, [kills, others]) = if is_exhaustive() { (specs.len(), [26, 3]) } else { (1, [3, 1]) };
+    let run = |index: usize| {
+        let mut site = Site::on_hosts(specs[index].clone(), 4);
+        site.spec.set("maxmemory", "\"400mb\"");
+        site.apply("");
+        if index == 1 {
+            site.fill(150, 10_000);
+        }
+        for (fault, count) in
+            [(Fault::Kill, kills), (Fault::FreezeReplica, others), (Fault::CutConnection, others)]
+        {
+            survive(&mut site, fault, count);
+        }
+    };
+    std::thread::scope(|scope| {
+        for first in [0, 1] {
+            scope.spawn(move || (first..count).step_by(2).for_each(run));
+        }
+    });
+}

@@ -1,0 +1,89 @@
+//! For random edits: an empty diff means no drift, `diff` predicts the restarts, and after `apply` there is no drift, even
+//! after another restart.
+
+use serde_json::Value;
+
+use crate::support::cli::run_in;
+use crate::support::random::Random;
+use crate::support::sampling::is_exhaustive;
+use crate::support::servers::{Servers, in_parallel};
+use crate::support::site::{Site, Spec, Topology};
+use crate::support::wait::until;
+
+const ALL_RISKS: &str = "eviction,data-loss,lockout,exposure,downtime,irreversible,removal";
+
+/// Some values are the default, or another spelling of their neighbour.
+const SETTINGS: [(&str, &[&str]); 14] = [
+    ("maxmemory", &["\"32mb\"", "\"32768kb\"", "\"16mb\""]),
+    ("maxmemory-policy", &["\"noeviction\"", "\"allkeys-lru\"", "\"volatile-ttl\""]),
+    ("hz", &["10", "50"]),
+    ("databases", &["16", "8", "32"]),
+    ("timeout", &["0", "600"]),
+    ("maxclients", &["10000", "500"]),
+    ("notify-keyspace-events", &["\"Ex\"", "\"xE\"", "\"KEA\""]),
+    (
+        "client-output-buffer-limit",
+        &["[\"pubsub 32mb 8mb 60\"]", "[\"pubsub 16mb 4mb 30\", \"normal 1mb 0 0\"]"],
+    ),
+    ("dbfilename", &["\"dump.rdb\"", "\"other.rdb\""]),
+    ("appendfsync", &["\"everysec\"", "\"always\""]),
+    ("replica-priority", &["100", "1", "0"]),
+    ("rename-command", &["[\"KEYS ''\"]", "[\"KEYS LISTKEYS\"]"]),
+    ("tcp-backlog", &["511", "128"]),
+    ("lazyfree-lazy-expire", &["true", "false"]),
+];
+const USERS: [&str; 6] = [
+    "",
+    "users.jobs = { passwords = [{ env = \"JOBS\" }], rules = \"~job:* +@write -@dangerous\" }",
+    "users.jobs = { passwords = [{ env = \"JOBS\" }], rules = \"~job:* -@dangerous +@write\" }",
+    "users.jobs = { passwords = [{ env = \"JOBS\" }], rules = [\"+@write\", \"-@dangerous\", \"~job:*\"] }",
+    "users.jobs = { passwords = [{ env = \"JOBS\" }, { env = \"JOBS_2\" }], rules = \"~job:* +get\" }",
+    "users.jobs = { passwords = [{ env = \"JOBS_2\" }], rules = \"~job:* +get\", enabled = false }",
+];
+
+fn edit(spec: &mut Spec, random: &mut Random) {
+    let (name, values) = random.pick(&SETTINGS);
+    match random.below(12) {
+        0 => spec.persists ^= true,
+        1 => spec.secrets += 1,
+        2 => spec.hosts[1..].reverse(),
+        3 | 4 => random.pick(&USERS).to_owned().clone_into(&mut spec.extra),
+        5 if *name != "maxmemory" => _ = spec.config.remove(name),
+        _ => spec.set(name, random.pick(values)),
+    }
+}
+
+/// The nodes that a report's steps restart.
+fn restarts(report: &Value) -> usize {
+    report["steps"].as_array().unwrap().iter().filter(|step| step["operation"] == "restart").count()
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn diff_drift_and_apply_agree_on_random_edits() {
+    let seed: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let mut random =
+            Random::new(seed + 100 * u64::from(server.version.0) + 10 * u64::from(server.version.1));
+        let mut site = Site::local(Spec { hosts: vec![1, 2], ..Spec::new(server, Topology::Replicated) });
+        let () = site.query("h1", "SET key value");
+        for _ in 0..if is_exhaustive() { 40 } else { 5 } {
+            std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
+            (0..=random.below(2)).for_each(|_| edit(&mut site.spec, &mut random));
+            let drift = site.run(&["drift"]);
+            let diff = run_in(&site.path(""), &["diff", "old.toml", "site.toml", "--format=json"]);
+            let context = format!("{:?}\n{}{}", site.spec, diff.combined_output(), drift.combined_output());
+            assert!(diff.code == Some(1) || (diff.code, drift.code) == (Some(0), Some(0)), "{context}");
+
+            let printed = site.apply(ALL_RISKS);
+            let restarted = printed.lines().filter(|line| line.starts_with("cache: restart")).count();
+            assert_eq!(restarts(&serde_json::from_str(&diff.out).unwrap()), restarted, "{context}{printed}");
+
+            site.signal("h2", "TERM");
+            until("h2 has stopped", || site.run(&["apply", "--dry-run"]).out.contains("start h2"));
+            let printed = site.apply("");
+            assert!(printed.contains("done: 1 step"), "{context}{printed}");
+            assert_eq!(site.key_count(), 1);
+        }
+    });
+}

@@ -1,0 +1,112 @@
+//! What `apply` refuses to do, and how it recovers from a bad change.
+
+use std::process::Stdio;
+
+use super::changes::newest;
+use crate::support::cli::Run;
+use crate::support::servers::{Engine, Servers};
+use crate::support::site::{Site, Spec, Topology};
+use crate::support::wait::until;
+
+#[track_caller]
+pub(super) fn assert_refused(run: &Run, text: &str) {
+    let words = run.combined_output().split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(run.code == Some(1) && words.contains(text), "{text}: {:?}\n{}", run.code, run.combined_output());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn each_risk_needs_its_own_flag() {
+    let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Standalone));
+    let () = site.query("h1", "SET key value");
+    site.spec.set("maxmemory", "\"16mb\"");
+    site.spec.set("databases", 20);
+    let transcript = [
+        &["apply", "--dry-run"][..],
+        &["apply", "--yes", "--allow=downtime"],
+        &["apply", "--allow=downtime,eviction,data-loss"],
+    ]
+    .map(|args| {
+        let run = site.run(args);
+        format!("$ {}\n{}exit {}\n", args.join(" "), run.combined_output(), run.code.unwrap())
+    });
+    insta::assert_snapshot!(transcript.join("\n"));
+    assert_eq!(site.key_count(), 1);
+
+    // With persistence, the same restart keeps the data.
+    site.spec.persists = true;
+    site.apply("downtime,eviction");
+    assert_eq!(site.key_count(), 1);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_unhealthy_set_is_left_alone_and_a_second_run_is_refused() {
+    let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
+    let process = site.info("h2", "run_id");
+    site.spec.set("databases", 20);
+    site.signal("h3", "STOP");
+    let args = ["apply", "--yes", "--allow=downtime", "--timeout=500ms"];
+    assert_refused(
+        &site.run(&[&args[..], &["--wait=1s"]].concat()),
+        "`cache` is not healthy: h3 does not respond",
+    );
+    assert_eq!(site.info("h2", "run_id"), process);
+
+    let mut first = site.command(&args).stdout(Stdio::null()).spawn().unwrap();
+    let lock = std::fs::File::open(site.path("site/lock")).unwrap();
+    until("the first run has the lock", || lock.try_lock_shared().map(|()| lock.unlock()).is_err());
+    assert_refused(&site.run(&args), "another run is changing these servers");
+    site.signal("h3", "CONT");
+    assert!(first.wait().unwrap().success());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_node_that_does_not_start_gets_its_previous_files_back() {
+    let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated));
+    let (writer, process) = (site.writer(), site.info("h3", "run_id"));
+    site.spec.set("databases", 20);
+    site.spec.set("locale-collate", "\"no-such-locale\"");
+    let run = site.run(&["apply", "--yes", "--allow=downtime"]);
+    assert_refused(&run, "cache/h2 did not start, and it runs again with its previous files");
+    assert_refused(&run, "locale");
+    assert_eq!(site.info("h3", "run_id"), process);
+
+    site.spec.config.remove("locale-collate");
+    site.apply("downtime");
+    writer.finish();
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn two_primaries_with_keys_need_a_person() {
+    let site = Site::local(Spec::new(newest(Engine::Valkey), Topology::Replicated));
+    let () = site.query("h3", "REPLICAOF NO ONE");
+    site.apply("");
+    site.writer().finish();
+    let () = site.query("h3", "REPLICAOF NO ONE");
+    assert_refused(&site.run(&["apply", "--yes"]), "cache/h3: both it and h1 are primaries with keys");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_former_primary_with_data_starts_as_a_replica() {
+    let spec =
+        Spec { persists: true, down_after: 1000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) };
+    let site = Site::local(spec);
+    site.writer().finish();
+    site.signal("h1", "KILL");
+    until("Sentinel has failed over", || {
+        // It closes the connections of a server whose role it changes.
+        let info = |node: &&str| redis::cmd("INFO").query::<String>(&mut site.try_connect(node).ok()?).ok();
+        ["h2", "h3"]
+            .iter()
+            .filter_map(info)
+            .any(|text| text.contains("role:master") && text.contains("connected_slaves:1"))
+    });
+    site.apply("");
+    // It has never been a primary, not even for a moment.
+    let log = site.unit_file("h1", "log");
+    assert!(!log.rsplit("Server initialized").next().unwrap().contains(":M "), "{log}");
+}

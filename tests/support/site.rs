@@ -1,0 +1,423 @@
+//! Runs `cachewright apply` on one deployment, `cache`: on this machine as after `up`, or on test hosts.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::cli::{BINARY, Run, cachewright, capture};
+use super::hosts::TestHosts;
+use super::servers::Server;
+use super::tls::Certificates;
+use super::tools::run_successfully;
+use super::writer::{Access, Route, Writer};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Topology {
+    Standalone,
+    Replicated,
+    Sentinel,
+    Cluster,
+}
+
+/// The spec of a [`Site`]. Hosts are numbers from 1, and are named `h1`, `h2` and so on.
+#[derive(Debug, Clone)]
+pub(crate) struct Spec {
+    pub(crate) server: &'static Server,
+    pub(crate) topology: Topology,
+    /// The initial primary comes first.
+    pub(crate) hosts: Vec<usize>,
+    pub(crate) sentinels: Vec<usize>,
+    /// `down-after-milliseconds`, and more keys of the `sentinel` table.
+    pub(crate) down_after: u32,
+    pub(crate) sentinel_options: &'static str,
+    pub(crate) shards: usize,
+    pub(crate) persists: bool,
+    pub(crate) has_tls: bool,
+    pub(crate) uses_host_names: bool,
+    /// Settings, with their values in TOML.
+    pub(crate) config: BTreeMap<&'static str, String>,
+    /// More keys of the deployment.
+    pub(crate) extra: String,
+    /// A part of the names of all secrets except that of `app`, so changing it rotates them.
+    pub(crate) secrets: usize,
+}
+
+impl Spec {
+    pub(crate) fn new(server: &'static Server, topology: Topology) -> Self {
+        let config = [
+            ("maxmemory", "\"32mb\""),
+            ("maxmemory-policy", "\"noeviction\""),
+            ("repl-diskless-sync-delay", "0"),
+        ];
+        Spec {
+            server,
+            topology,
+            hosts: if topology == Topology::Standalone { vec![1] } else { vec![1, 2, 3] },
+            sentinels: vec![1, 2, 3],
+            down_after: 15_000,
+            sentinel_options: "",
+            shards: 3,
+            persists: false,
+            has_tls: false,
+            uses_host_names: false,
+            config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
+            extra: String::new(),
+            secrets: 1,
+        }
+    }
+
+    pub(crate) fn set(&mut self, name: &'static str, value: impl std::fmt::Display) {
+        self.config.insert(name, value.to_string());
+    }
+
+    fn text(&self, address: impl Fn(usize) -> String) -> String {
+        let names = |hosts: &[usize]| {
+            format!("{:?}", hosts.iter().map(|host| format!("h{host}")).collect::<Vec<_>>())
+        };
+        let secret = |name: &str| format!("{{ env = \"{name}_{}\" }}", self.secrets);
+        let (engine, version, first) = (self.server.engine.name(), self.server.version, self.hosts[0]);
+        let mut hosts = self.hosts.clone();
+        hosts.extend(self.sentinels.iter().filter(|_| self.topology == Topology::Sentinel));
+        hosts.sort_unstable();
+        hosts.dedup();
+        let hosts: String =
+            hosts.iter().map(|host| format!("h{host}.address = \"{}\"\n", address(*host))).collect();
+        let tls = "tls = { cert-file = \"/etc/tls/cert.pem\", key-file = \"/etc/tls/key.pem\", ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\" }";
+        let common = format!(
+            "version = \"{version}\"\nservice = {{ user = \"redis\", program = {:?} }}\n{}",
+            self.server.binary.display(),
+            if self.has_tls { tls } else { "" }
+        );
+        let login = format!("replication = {{ user = \"replica\", password = {} }}", secret("REPLICA"));
+        let replicas =
+            format!("initial-primary = \"h{first}\"\nreplicas = {}\n{login}", names(&self.hosts[1..]));
+        let (mut sentinels, all) = (String::new(), names(&self.hosts));
+        let topology = match self.topology {
+            Topology::Standalone => format!("topology = \"standalone\"\nhosts = {all}"),
+            Topology::Replicated => format!("topology = \"replicated\"\n{replicas}"),
+            Topology::Cluster => format!(
+                "topology = \"cluster\"\nport = 7000\nhosts = {all}\nshards = {}\nreplicas = 1\n{login}",
+                self.shards
+            ),
+            Topology::Sentinel => {
+                sentinels = format!(
+                    "[sentinels.main]\nengine = \"{engine}\"\nhosts = {}\nauth = {{ user = \"sentinel\", password = {} }}\n{common}",
+                    names(&self.sentinels),
+                    secret("SENTINEL")
+                );
+                format!(
+                    "topology = \"sentinel\"\nsentinel = {{ set = \"main\", quorum = 2, down-after-milliseconds = {}{} }}\n{replicas}",
+                    self.down_after, self.sentinel_options
+                )
+            }
+        };
+        let persistence = if self.persists { "appendonly = true\nsave = [\"3600 1\"]" } else { "save = []" };
+        let config: String = self.config.iter().map(|(name, value)| format!("{name} = {value}\n")).collect();
+        format!(
+            "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{common}\n\
+             data-dir = \"/var/lib/cache\"\nsurvives = \"nothing\"\n\
+             users.admin = {{ passwords = [{}], rules = \"~* +@all\" }}\n\
+             users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~* +@all -@admin\" }}\n{}\n\
+             [{engine}.cache.config]\n{persistence}\n{config}",
+            secret("ADMIN"),
+            self.extra
+        )
+    }
+}
+
+pub(crate) struct Site {
+    pub(crate) spec: Spec,
+    pub(crate) hosts: Option<TestHosts>,
+    /// How many edits a test has made.
+    pub(crate) edits: usize,
+    dir: TempDir,
+    certificates: Option<Certificates>,
+    /// A drift report for each set of nodes, which has their addresses.
+    reports: RefCell<BTreeMap<Vec<(usize, u16)>, Value>>,
+    /// Runs `down` when its input is closed, however the test ends.
+    janitor: Child,
+}
+
+impl Site {
+    /// Deploys the spec on this machine.
+    pub(crate) fn local(spec: Spec) -> Self {
+        let site = Site::new(spec, None);
+        site.succeed(&["up"]);
+        site
+    }
+
+    /// Deploys nothing yet.
+    pub(crate) fn on_hosts(spec: Spec, count: usize) -> Self {
+        let mut site = Site::new(spec, Some(TestHosts::start(count)));
+        if site.spec.has_tls {
+            site.renew_certificates();
+        }
+        site
+    }
+
+    fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
+        // Valkey syncs a file for each slot that moves, which takes minutes on a disk.
+        let mounts = std::fs::read_to_string("/proc/mounts").unwrap();
+        let has_memory = mounts.lines().any(|line| line.contains(" /dev/shm ") && !line.contains("noexec"));
+        let dir = TempDir::with_prefix_in(
+            "cachewright-site-",
+            if has_memory { "/dev/shm".into() } else { std::env::temp_dir() },
+        )
+        .unwrap();
+        std::fs::write(dir.path().join("name.toml"), "format = 1\nname = \"site\"\n").unwrap();
+        let mut janitor = Command::new("sh");
+        janitor.args(["-c", "trap '' INT TERM HUP; read -r _; \"$0\" down name.toml", BINARY]);
+        janitor
+            .current_dir(&dir)
+            .env("CACHEWRIGHT_LOCAL_DIR", dir.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null());
+        Site {
+            spec,
+            hosts,
+            edits: 0,
+            reports: RefCell::default(),
+            janitor: janitor.spawn().unwrap(),
+            dir,
+            certificates: None,
+        }
+    }
+
+    /// Gives the hosts a new certificate from the same authority.
+    pub(crate) fn renew_certificates(&mut self) {
+        self.certificates.iter().for_each(Certificates::renew);
+        let certificates = self.certificates.get_or_insert_with(Certificates::generate);
+        for host in &self.hosts.as_ref().unwrap().hosts {
+            for (name, path) in
+                [("cert", certificates.cert()), ("key", certificates.key()), ("ca", certificates.ca_cert())]
+            {
+                host.write(&format!("/etc/tls/{name}.pem"), &std::fs::read_to_string(path).unwrap());
+            }
+        }
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// Writes the spec, and returns the command for it. The first argument is the subcommand.
+    pub(crate) fn command(&self, args: &[&str]) -> Command {
+        let address = |host: usize| match &self.hosts {
+            Some(_) if self.spec.uses_host_names => format!("h{host}"),
+            Some(all) => all.hosts[host - 1].address.clone(),
+            None => format!("10.0.0.{host}"),
+        };
+        let layers = if self.path("pins.toml").exists() { "extends = [\"pins.toml\"]\n" } else { "" };
+        std::fs::write(self.path("site.toml"), layers.to_owned() + &self.spec.text(address)).unwrap();
+        let mut command = cachewright();
+        command.current_dir(&self.dir).args([args[0], "site.toml"]).args(&args[1..]);
+        command
+            .env("CACHEWRIGHT_LOCAL_DIR", self.dir.path())
+            .env("CACHEWRIGHT_SERVERS", self.spec.server.binary.parent().unwrap());
+        let names = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
+        command.envs(
+            names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
+        );
+        match (&self.hosts, args[0]) {
+            (None, "apply" | "failover" | "drift") => _ = command.arg("--local"),
+            (Some(hosts), "apply" | "failover") if !args.contains(&"--no-ssh") => {
+                _ = command.arg("--ssh-config").arg(hosts.ssh_config());
+            }
+            (Some(all), "drift") => {
+                command.args(["--user", "admin"]);
+                for (host, port) in self.ports().into_iter().filter(|_| self.spec.uses_host_names) {
+                    command.arg(format!("--via=h{host}:{port}={}:{port}", all.hosts[host - 1].address));
+                }
+                if let Some(files) = &self.certificates {
+                    command.args([
+                        "--cacert",
+                        &files.ca_cert(),
+                        "--cert",
+                        &files.cert(),
+                        "--key",
+                        &files.key(),
+                    ]);
+                }
+            }
+            _ => {}
+        }
+        command
+    }
+
+    /// The host and port of each node.
+    fn ports(&self) -> Vec<(usize, u16)> {
+        let Spec { topology, hosts, sentinels, shards, .. } = &self.spec;
+        match topology {
+            Topology::Cluster => (0..2 * shards)
+                .map(|index| (hosts[index % hosts.len()], 7000 + u16::try_from(index / hosts.len()).unwrap()))
+                .collect(),
+            Topology::Sentinel => hosts
+                .iter()
+                .map(|host| (*host, 6379))
+                .chain(sentinels.iter().map(|host| (*host, 26379)))
+                .collect(),
+            _ => hosts.iter().map(|host| (*host, 6379)).collect(),
+        }
+    }
+
+    pub(crate) fn run(&self, args: &[&str]) -> Run {
+        capture(&mut self.command(args))
+    }
+
+    #[track_caller]
+    pub(crate) fn succeed(&self, args: &[&str]) -> String {
+        let run = self.run(args);
+        assert_eq!(run.code, Some(0), "{} {args:?}:\n{}", self.spec.server, run.combined_output());
+        print!("{}", run.out);
+        run.out
+    }
+
+    /// Applies the spec with these risks. Afterwards there must be no drift, and nothing left to do.
+    #[track_caller]
+    pub(crate) fn apply(&self, risks: &str) -> String {
+        let allow = format!("--allow={risks}");
+        let printed = self.succeed(&["apply", "--yes", &allow][..if risks.is_empty() { 2 } else { 3 }]);
+        self.succeed(&["drift"]);
+        assert_eq!(self.succeed(&["apply"]), "nothing to do\n", "after:\n{printed}");
+        printed
+    }
+
+    /// The addresses of the nodes of `cache` or `sentinels-main`, by name.
+    pub(crate) fn addresses(&self, group: &str) -> BTreeMap<String, String> {
+        let query =
+            || serde_json::from_str(&self.run(&["drift", "--format=json", "--timeout=100ms"]).out).unwrap();
+        let mut reports = self.reports.borrow_mut();
+        let report: &Value = reports.entry(self.ports()).or_insert_with(query);
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let nodes = report["nodes"].as_array().unwrap().iter().filter(|node| node["deployment"] == group);
+        nodes.map(|node| (text(&node["node"]), text(&node["address"]))).collect()
+    }
+
+    fn access(&self, user: &str, secret: &str) -> Access {
+        let read = |path: PathBuf| std::fs::read(path).unwrap();
+        let files = match &self.certificates {
+            Some(files) => [files.ca_cert(), files.cert(), files.key()].map(PathBuf::from),
+            None => ["ca.pem", "server.pem", "server.key"].map(|name| self.path("site/tls").join(name)),
+        };
+        let tls = self.spec.has_tls.then(|| {
+            let [root, client_cert, client_key] = files.map(read);
+            TlsCertificates {
+                client_tls: Some(ClientTlsConfig { client_cert, client_key }),
+                root_cert: Some(root),
+            }
+        });
+        let local = || String::from_utf8(read(self.path("site/secrets").join(secret))).unwrap();
+        let hosts = self.hosts.iter().flat_map(|all| &all.hosts);
+        Access {
+            user: user.to_owned(),
+            password: if self.hosts.is_some() { password_on_hosts(secret) } else { local() },
+            tls,
+            names: hosts.map(|host| (host.name.clone(), host.address.clone())).collect(),
+        }
+    }
+
+    /// A connection to a node of `cache`, as `admin`.
+    pub(crate) fn try_connect(&self, node: &str) -> redis::RedisResult<Connection> {
+        self.access("admin", &format!("ADMIN_{}", self.spec.secrets))
+            .connect(&self.addresses("cache")[node], true)
+    }
+
+    #[track_caller]
+    pub(crate) fn connect(&self, node: &str) -> Connection {
+        self.try_connect(node).unwrap()
+    }
+
+    /// Keeps the nodes and slots of a cluster where they are, as far as its spec allows.
+    pub(crate) fn pin(&self) {
+        self.succeed(&["place", "--write", "pins.toml"]);
+    }
+
+    /// `line` is split at spaces.
+    #[track_caller]
+    pub(crate) fn query<T: FromRedisValue>(&self, node: &str, line: &str) -> T {
+        redis::Cmd::new().arg(line.split(' ').collect::<Vec<_>>()).query(&mut self.connect(node)).unwrap()
+    }
+
+    /// A field of `INFO`.
+    pub(crate) fn info(&self, node: &str, field: &str) -> String {
+        self.query::<redis::InfoDict>(node, "INFO").get(field).unwrap()
+    }
+
+    /// The `log` or `pid` of a node on this machine.
+    pub(crate) fn unit_file(&self, node: &str, extension: &str) -> String {
+        let address = &self.addresses("cache")[node];
+        let (host, port) = address.split_once(':').unwrap();
+        std::fs::read_to_string(self.path(&format!(
+            "site/units/{host}/{}-cache-{port}.service.{extension}",
+            self.spec.server.engine.name()
+        )))
+        .unwrap()
+    }
+
+    pub(crate) fn primaries(&self) -> Vec<String> {
+        self.addresses("cache").into_keys().filter(|node| self.info(node, "role") == "master").collect()
+    }
+
+    /// Sends a signal, such as `STOP`, to a node of `cache`.
+    pub(crate) fn signal(&self, node: &str, signal: &str) {
+        let (host, port) = node[1..].split_once('-').unwrap_or((&node[1..], "6379"));
+        if let Some(all) = &self.hosts {
+            let unit = format!("{}-cache-{port}", self.spec.server.engine.name());
+            all.hosts[host.parse::<usize>().unwrap() - 1]
+                .try_run(&format!("systemctl kill --kill-whom=main -s {signal} {unit}"));
+        } else {
+            let pid = self.unit_file(node, "pid");
+            run_successfully(
+                Command::new("sh")
+                    .args(["-c", &format!("kill -{signal} {}", pid.split(' ').next().unwrap())]),
+            );
+        }
+    }
+
+    /// The client only knows the nodes that the spec has now.
+    pub(crate) fn writer(&self) -> Writer {
+        let route = match self.spec.topology {
+            Topology::Sentinel => Route::Sentinels(self.addresses("sentinels-main").into_values().collect()),
+            _ => Route::Servers(self.addresses("cache").into_values().collect()),
+        };
+        Writer::start(route, self.access("app", "APP"))
+    }
+
+    /// Adds random data, which does not compress.
+    pub(crate) fn fill(&self, megabytes: usize, value_bytes: usize) {
+        let primaries = self.primaries();
+        for node in &primaries {
+            let mut connection = self.connect(node);
+            for batch in 0..(megabytes << 20) / value_bytes / 100 {
+                let mut pipeline = redis::pipe();
+                for index in 0..100 {
+                    let mut value = vec![0; value_bytes];
+                    fastrand::Rng::with_seed(100 * batch as u64 + index).fill(&mut value);
+                    pipeline.set(format!("fill:{batch}:{index}"), value);
+                }
+                // In a cluster, each primary takes its own share and refuses the rest.
+                let _ = pipeline.exec(&mut connection);
+            }
+        }
+    }
+
+    pub(crate) fn key_count(&self) -> usize {
+        self.primaries().iter().map(|node| self.query::<usize>(node, "DBSIZE")).sum()
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        drop(self.janitor.stdin.take());
+        let _ = self.janitor.wait();
+    }
+}
+
+pub(crate) fn password_on_hosts(secret: &str) -> String {
+    format!("password-of-{secret}-on-hosts")
+}
