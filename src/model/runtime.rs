@@ -70,6 +70,8 @@ pub struct Runtime {
     pub unexpanded_passwords: Vec<Span>,
     /// Whether `unset-variable` reports that its password is empty.
     pub has_unset_password: bool,
+    /// Whether the SQL database beside it keeps no data either.
+    pub is_in_disposable_stack: bool,
     /// The names and keys of the Secrets that its variables come from.
     pub secret_references: Vec<MappedText>,
     /// Directives that need a directory which certainly does not exist.

@@ -78,5 +78,7 @@ fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>
     let aof = server.written_at("appendonly").filter(|_| config.bool_equals("appendonly", true));
     let rdb = server.written_at("save").filter(|_| config.saves_snapshots());
     let is_standalone = config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
-    aof.or(rdb).filter(|_| is_standalone && server.runtime.config_file.is_none())
+    aof.or(rdb).filter(|_| {
+        is_standalone && server.runtime.config_file.is_none() && !server.runtime.is_in_disposable_stack
+    })
 }

@@ -4,7 +4,7 @@ use crate::check::rule;
 use crate::check::runtime::HostedServer;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::model::runtime::{ProbeAction, ProbeKind};
+use crate::model::runtime::{Platform, ProbeAction, ProbeKind};
 
 rule!("probe-without-login", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -25,7 +25,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         anonymous.filter(|(probe, checks_reply)| *checks_reply || probe.kind != ProbeKind::Liveness);
     let (probe, checks_reply) = relevant.max_by_key(|(_, checks_reply)| *checks_reply)?;
     let help = "set the variable `REDISCLI_AUTH` to the password";
-    Some(if checks_reply {
+    let diagnostic = if checks_reply {
         Diagnostic::new(
             RULE,
             probe.span,
@@ -39,5 +39,10 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         Diagnostic::new(RULE, probe.span, title)
             .help(format!("{help}, and check the reply, for example with `ping | grep PONG` in a shell"))
             .note("the client exits with 0 after an error reply, so a server that is still loading counts as ready")
+    };
+    Some(match server.runtime.platform {
+        Platform::Kubernetes => diagnostic
+            .note("in a probe, Kubernetes does not expand `$(NAME)` if the value comes from a Secret"),
+        _ => diagnostic,
     })
 }

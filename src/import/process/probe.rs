@@ -59,7 +59,10 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
         match args.next()?.known()? {
             "-p" => port = args.next()?.known()?.parse().ok()?,
             "-h" => _ = args.next().filter(|host| is_local(host))?,
-            "-a" | "--pass" => logs_in = args.next().is_some(),
+            "-a" | "--pass" => {
+                logs_in =
+                    args.next().is_some_and(|password| !password.is_empty() && !password.starts_with("$("));
+            }
             "--tls" => uses_tls = true,
             "-e" => checks_reply = checks_reply.and(Some(true)),
             "-n" | "-t" | "--user" | "--cert" | "--key" | "--cacert" | "--cacertdir" | "--sni" => {

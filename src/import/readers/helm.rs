@@ -10,6 +10,7 @@ use crate::import::kind::is_server_config;
 use crate::import::loader::InputFile;
 use crate::import::process::shell::split_words;
 use crate::import::process::{Container, FileEntry};
+use crate::import::server::server_binary;
 use crate::import::yaml::Yaml;
 use crate::import::{ExistingServer, Loader, Unknown, UnknownScope};
 use crate::model::runtime::Runtime;
@@ -188,6 +189,22 @@ fn memcached_flags(values: &Yaml) -> &[Yaml] {
     }
 }
 
+/// The options in `command` and `args` of a generic chart's container, unless it runs something other than the server.
+fn container_flags(values: &Yaml) -> impl Iterator<Item = &Yaml> {
+    let mut words = ["command", "args"]
+        .into_iter()
+        .flat_map(|key| match &values[key] {
+            word if word.text().is_some() => std::slice::from_ref(word),
+            list => list.items(),
+        })
+        .peekable();
+    let is_option = |word: &Yaml| word.as_str().is_some_and(|word| word.starts_with("--"));
+    let runs_server = words
+        .peek()
+        .is_some_and(|first| is_option(first) || first.as_str().and_then(server_binary).is_some());
+    words.skip_while(move |word| !runs_server || !is_option(word))
+}
+
 fn read_charts(charts: &[Chart<'_>], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     if let Some(chart) = charts.get(MAX_CHARTS) {
         let title =
@@ -216,7 +233,10 @@ impl Chart<'_> {
         } else {
             let binary = format!("{engine}-{}", if is_sentinel { "sentinel" } else { "server" });
             let flags = sections.clone().flat_map(|section| section["extraFlags"].items());
-            (vec![name.with_text(binary), name.with_text(CONFIG_PATH)], flags.collect())
+            (
+                vec![name.with_text(binary), name.with_text(CONFIG_PATH)],
+                flags.chain(container_flags(self.values)).collect(),
+            )
         };
         // Charts differ in whether they quote a flag, so `--hz 20` counts as two arguments.
         let flags = flags.into_iter().filter_map(Yaml::text).map(mark_variables).flat_map(|flag| {

@@ -35,6 +35,15 @@ const DOCKER_SWITCHES: [&str; 8] =
 const TOOL_WORDS: [&str; 6] = ["exporter", "operator", "insight", "commander", "proxy", "-ui"];
 
 impl UnsupportedFormat {
+    /// The lines besides [`Self::server_line`] that name the image or chart of a server.
+    pub(crate) fn other_server_lines<'t>(self, path: &Path, text: &'t str) -> impl Iterator<Item = &'t str> {
+        let first =
+            self.server_line(path, text).filter(|line| self != Self::Chart && names_image_or_chart(line));
+        code_lines(text).filter(move |line| {
+            first.is_some_and(|first| !std::ptr::eq(first, *line)) && names_image_or_chart(line)
+        })
+    }
+
     /// A line of `text`, or a part of one.
     pub(crate) fn server_line<'t>(self, path: &Path, text: &'t str) -> Option<&'t str> {
         let mut lines = code_lines(text);
@@ -55,14 +64,16 @@ impl UnsupportedFormat {
             }
             Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws | Self::Generator => {
                 lines.find(|line| {
-                    assigns_server(line)
-                        || is_server_at(line, "chart")
+                    names_image_or_chart(line)
                         || CLOUDFORMATION_RESOURCES.iter().any(|name| line.contains(name))
                 })
             }
             Self::Chart if is_chart_metadata(path) => {
                 lines.find(|line| indentation(line) == 0 && is_server_at(line, "name")).or_else(|| {
-                    code_lines(text.split_once("dependencies:")?.1).find(|line| is_server_at(line, "name"))
+                    code_lines(text.split_once("dependencies:")?.1).find(|line| {
+                        is_server_at(line, "name")
+                            || is_server_at(line, "repository") && line.contains("dragonflydb")
+                    })
                 })
             }
             Self::Chart => templated_image(path, text),
@@ -88,6 +99,10 @@ fn is_server_at(line: &str, key: &str) -> bool {
 
 fn is_server_image(word: &str) -> bool {
     Product::from_name(ImageReference::parse(word.trim_matches([' ', '"', '\'', ',', '}'])).name).is_some()
+}
+
+fn names_image_or_chart(line: &str) -> bool {
+    assigns_server(line) || is_server_at(line, "chart")
 }
 
 /// Matches `image = "redis:7"`, `"Image": "redis"` and `chart: bitnami/redis`.

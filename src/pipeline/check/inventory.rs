@@ -47,7 +47,7 @@ impl CheckRun {
         for (_, stack) in &self.stacks {
             rows.extend(stack.servers.iter().map(|server| ServerRow::existing(server, &stack.sources)));
         }
-        rows.extend(self.unread.iter().filter_map(|(unit, result)| ServerRow::unread(unit, result)));
+        rows.extend(self.unread.iter().flat_map(|(unit, result)| ServerRow::unread(unit, result)));
         let key = |row: &ServerRow| {
             (
                 row.file.clone(),
@@ -104,9 +104,10 @@ impl ServerRow {
         }
     }
 
-    fn unread(unit: &Path, result: &Compiled) -> Option<Self> {
-        let span = result.diagnostics.iter().chain(result.silenced.iter()).find_map(Diagnostic::span)?;
-        Some(ServerRow {
+    fn unread(unit: &Path, result: &Compiled) -> impl Iterator<Item = Self> {
+        let spans =
+            result.diagnostics.iter().chain(result.silenced.iter()).take(1).flat_map(Diagnostic::spans);
+        spans.map(|span| ServerRow {
             coverage: Coverage::None,
             ..Self::new(&unit.to_string_lossy(), span, &result.sources)
         })

@@ -4,7 +4,7 @@ mod fragments;
 mod inventory;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub(crate) use self::inventory::{Coverage, ServerRow};
 use super::discover::{UnreadFile, discover};
@@ -12,12 +12,16 @@ use super::existing::check_stack;
 use super::fix::{FixOutcome, apply_fixes, apply_fixes_with};
 use super::layers::{SplitInputs, split_layers};
 use super::{Compiled, compile, silence};
-use crate::diagnostic::{Diagnostic, Rule, builtin};
+use crate::diagnostic::{Diagnostic, Level, Rule, RuleGroup, builtin};
 use crate::files::{ConfinedReader, Excludes};
 use crate::import::format::mentions_server;
-use crate::import::{InputFormat, Stack};
+use crate::import::{InputFormat, Stack, normalize};
 use crate::servers::catalog::Release;
 use crate::spec::Date;
+
+/// Not `local`, which is also in /usr/local/etc.
+const DEVELOPMENT_WORDS: [&str; 9] =
+    ["ci", "dev", "devcontainer", "devel", "development", "e2e", "test", "testing", "tests"];
 
 pub(crate) struct CheckOptions<'a> {
     pub release: Option<Release>,
@@ -66,6 +70,13 @@ pub(crate) fn check_inputs(
             checked.diagnostics.retain_mut(|diagnostic| diagnostic.rule != builtin::PARTLY_CHECKED);
             checked.servers.clear();
         }
+        silence::silence(&mut checked, |diagnostic, sources| {
+            let file = diagnostic.span().map(|span| Path::new(&sources.get(span.source).name));
+            let mut files = file.into_iter().chain([group.name()]);
+            !group.is_named()
+                && is_production_advice(diagnostic)
+                && files.any(|file| is_for_development(file, paths))
+        });
         (group.name().to_owned(), checked)
     });
     CheckRun {
@@ -79,6 +90,24 @@ pub(crate) fn check_inputs(
         skipped: found.skipped,
         errors: found.errors,
     }
+}
+
+/// Whether the part of a path below the searched directory says that it never runs in production.
+fn is_for_development(file: &Path, searched: &[PathBuf]) -> bool {
+    let below = searched.iter().filter_map(|dir| file.strip_prefix(normalize(dir)).ok());
+    below.min_by_key(|path| path.as_os_str().len()).is_some_and(|path| {
+        let text = path.to_string_lossy().to_ascii_lowercase();
+        text.split(['/', '.', '-', '_']).any(|word| DEVELOPMENT_WORDS.contains(&word))
+    })
+}
+
+/// An open port is also a risk on a laptop. An old version is one if the port is open.
+fn is_production_advice(diagnostic: &Diagnostic) -> bool {
+    use RuleGroup::{Durability, Memory, Operations};
+    diagnostic.level != Level::Error
+        && diagnostic.rule != builtin::PARTLY_CHECKED
+        && (matches!(diagnostic.rule.group, Durability | Memory | Operations)
+            || diagnostic.rule.name == "exposed-version")
 }
 
 /// Applies the safe fixes of all findings that are not silenced, in memory.

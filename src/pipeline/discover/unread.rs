@@ -7,6 +7,9 @@ use crate::diagnostic::{Diagnostic, Sources, Syntax, builtin};
 use crate::files::{ConfinedReader, FileError};
 use crate::import::{Stack, UnsupportedFormat, normalize};
 
+/// How many more servers of one file are named.
+const MAX_SERVERS: usize = 20;
+
 /// A file in a directory that probably defines a server.
 pub(crate) struct UnreadFile {
     pub path: PathBuf,
@@ -67,6 +70,10 @@ impl UnreadFile {
         };
         let span = line.map_or(text.span().shrink_to_start(), |line| text.slice_ref(line.trim()).span());
         let title = format!("`{}` is not checked: {reason}", self.name().display());
-        Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help(help)
+        let diagnostic = Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help(help);
+        let UnreadReason::Unsupported(format) = self.reason else { return diagnostic };
+        format.other_server_lines(&self.path, &text).take(MAX_SERVERS).fold(diagnostic, |diagnostic, line| {
+            diagnostic.related(text.slice_ref(line.trim()).span(), "another server")
+        })
     }
 }

@@ -206,6 +206,14 @@ impl Interpreter<'_, '_> {
             {
                 return None;
             }
+            // Such as `BASH_REMATCH`, whose length is unknown too.
+            if position != 0
+                && variable != "@"
+                && !values.is_empty()
+                && !self.state.scope.variables.contains_key(variable)
+            {
+                return None;
+            }
             let position = if position < 0 { values.len() } else { 0 }.checked_add_signed(position)?;
             values = values.get(position).cloned().into_iter().collect();
         }

@@ -376,6 +376,9 @@ impl Interpreter<'_, '_> {
             {
                 continue;
             }
+            if program == "ln" {
+                self.notes.links.remove(&to);
+            }
             if !self.copy_tree(&from, &to) {
                 status = Some(false);
             } else if program == "mv" {

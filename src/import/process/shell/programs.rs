@@ -27,7 +27,9 @@ impl Interpreter<'_, '_> {
         if SHELLS.contains(&name) {
             return self.nested(|shell| shell.start_shell(name, rest));
         }
-        let script = self.read_script(program, path.as_deref().filter(|_| wrapper.is_none()));
+        // An init container may have copied a known program into a volume.
+        let is_known = wrapper.is_some() || FACTS.editors.contains(name);
+        let script = self.read_script(program, path.as_deref().filter(|_| !is_known));
         if let Ok(script) = &script
             && let Some(dialect) = interpreter_of(script, (self.is_target)(program))
         {

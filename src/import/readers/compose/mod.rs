@@ -77,5 +77,9 @@ fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingSer
         servers.extend(found.into_iter().map(|server| (service, server)));
     }
     mounts.mark_shared(&mut servers);
+    let is_disposable = project.services.values().any(Service::is_disposable_database);
+    for runtime in servers.iter_mut().flat_map(|(_, server)| &mut server.runtime) {
+        runtime.is_in_disposable_stack = is_disposable;
+    }
     Ok(servers.into_iter().map(|(_, server)| server).collect())
 }

@@ -13,8 +13,17 @@ use crate::import::readers::variables::{LimitExceeded, VALUE_OVERHEAD_BYTES};
 use crate::import::yaml::Yaml;
 use crate::import::{FileKind, Loader, ReadError, Unknown, UnknownScope};
 use crate::model::runtime::ProbeKind;
+use crate::servers::catalog::image::ImageReference;
 
 impl Service {
+    pub(super) fn is_disposable_database(&self) -> bool {
+        let image = self.definition["image"].as_str().map(|image| ImageReference::parse(image).name);
+        let is_sql = |name: &str| {
+            ["postgres", "postgis", "mysql", "mariadb", "pgvector"].iter().any(|sql| name.ends_with(sql))
+        };
+        image.is_some_and(is_sql) && self.definition["volumes"].is_null()
+    }
+
     /// False for a fragment that only adds networks, labels or the like to a service in another file.
     pub(super) fn can_affect_server(&self) -> bool {
         let keys = [

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use super::network::container_port;
 use super::pod::Pod;
 use crate::diagnostic::Spanned;
-use crate::import::process::{Container, ExecProbe};
+use crate::import::process::{Container, Environment, ExecProbe};
 use crate::import::readers::scale_decimal;
 use crate::import::yaml::Yaml;
 use crate::model::runtime::{Platform, Probe, ProbeAction, ProbeKind, Runtime};
@@ -41,8 +41,19 @@ impl Pod<'_> {
             }
             let command = &yaml[field]["exec"]["command"];
             if !command.items().is_empty() {
-                // A variable that only a probe reads does not count as used by the server.
-                let mut env = container.env.clone();
+                // The kubelet only expands literal values here: `ExpandContainerCommandOnlyStatic` in pkg/kubelet/container.
+                let mut env = Environment::default();
+                for variable in yaml["env"].items() {
+                    if let Some(name) = variable["name"].text() {
+                        env.set(
+                            name,
+                            variable["value"]
+                                .text()
+                                .map_or_else(|| name.with_text(""), super::mark_placeholders),
+                            None,
+                        );
+                    }
+                }
                 let args =
                     command.items().iter().filter_map(Yaml::text).map(|arg| self.expand(arg, &mut env));
                 container.exec_probes.push(ExecProbe { kind, args: args.collect(), span: command.span });
