@@ -16,7 +16,7 @@ use support::servers::{Engine, Server, Servers};
 use support::site::{Site, Spec, Topology};
 use support::tools::run_successfully;
 
-const RESTARTS: usize = 3;
+const RESTARTS: usize = 2;
 const MEGABYTES: usize = 50;
 const VALUE_BYTES: usize = 200;
 

@@ -119,13 +119,24 @@ impl<'m> DeclaredNode<'m> {
         let paths: Vec<&str> = files.iter().map(|file| &file.path).chain(&own).map(String::as_str).collect();
         let mut found = host.read(self.service(), &paths)?;
         let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
-        let is_new = match &self.layout.data_dir {
-            Some(dir) if working_file.is_none() => {
-                let entries = host.run(self.service(), &["ls", dir]).unwrap_or_default();
-                entries.lines().all(|name| [SECRETS_FILE, "lost+found"].contains(&name))
+        let entries = match &self.layout.data_dir {
+            Some(dir) if working_file.is_none() || unit.state == UnitState::Stopped => {
+                host.run(self.service(), &["ls", dir]).unwrap_or_default()
             }
-            _ => false,
+            _ => String::new(),
         };
+        let mut entries =
+            entries.lines().filter(|name| ![SECRETS_FILE, "lost+found"].contains(name)).peekable();
+        let is_new = self.layout.data_dir.is_some() && working_file.is_none() && entries.peek().is_none();
+        // The unit is the last of the files.
+        let has_moved = self
+            .layout
+            .working_file()
+            .zip(found.last().cloned().flatten())
+            .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
+        let has_saved_data = unit.state == UnitState::Stopped
+            && matches!(self.node, AnyNode::Server(..))
+            && (has_moved || entries.any(|name| !name.contains(".conf") && !name.starts_with("users.acl")));
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let role = working
             .directives()
@@ -147,6 +158,7 @@ impl<'m> DeclaredNode<'m> {
                 || unit.needs_reload
                 || (unit.state == UnitState::Active && !unit.is_enabled),
             is_new,
+            has_saved_data,
             saved_primary: role.and_then(|(_, line)| match &line.args[..] {
                 [host, port] => {
                     Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))

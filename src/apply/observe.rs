@@ -168,8 +168,9 @@ impl<'a> Fleet<'a> {
             .iter()
             .map(|login| login.password.clone())
             .chain(node.secrets.previous().map(|secret| Sensitive(secret.0.clone())));
+        let users = [admin, None].into_iter().chain(node.secrets.saved_admins.iter().cloned().map(Some));
         let others = passwords.flat_map(|password| {
-            [admin.clone(), None].map(|user| Credentials { user, password: password.clone() })
+            users.clone().map(move |user| Credentials { user, password: password.clone() })
         });
         let mut logins: Vec<Option<Credentials>> = Vec::new();
         for login in preferred.iter().cloned().chain(others).map(Some).chain([None]) {

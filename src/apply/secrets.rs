@@ -27,6 +27,8 @@ pub(super) struct NodeSecrets {
     installed: Secrets,
     /// The `requirepass` of the working file.
     saved_password: Option<Secret>,
+    /// The users with all commands in the installed ACL file. The spec may no longer have them.
+    pub(super) saved_admins: Vec<String>,
 }
 
 impl SecretSource for NodeSecrets {
@@ -72,7 +74,13 @@ impl NodeSecrets {
         let own_file = |name| node.data_file(name).and_then(|path| node.read(&path)).unwrap_or_default();
         let working = ConfDoc::parse(own_file(node.layout.conf_file));
         let password = working.directives().filter(|(_, line)| line.has_name("requirepass")).last();
+        let users = node.read(&format!("{}/users.acl", node.layout.install_dir)).unwrap_or_default();
+        let users = String::from_utf8_lossy(&users);
+        let admins = users
+            .lines()
+            .filter(|line| line.starts_with("user ") && line.contains(" +@all") && !line.contains(" -"));
         Ok(NodeSecrets {
+            saved_admins: admins.filter_map(|line| Some(line.split(' ').nth(1)?.to_owned())).collect(),
             wanted: Secrets::new(),
             provided,
             is_file_provided: from_unit.secrets_file.is_some(),

@@ -79,14 +79,17 @@ impl Fleet<'_> {
         if is_temporary {
             self.set_priority(group, to, group.stand_in_priority(from))?;
         }
-        let mut new = self.client(&group.name, to)?;
+        let (mut old, mut new) = (self.client(&group.name, from)?, self.client(&group.name, to)?);
+        // After a full sync, a replica counts as online up to a second before it gets writes. Clients need not wait for that.
+        let offset = |client: &mut RedisClient| {
+            replication_field(client, "master_repl_offset")
+                .map(|text| text.parse::<u64>().unwrap_or_default())
+        };
+        let written = offset(&mut old)?;
+        poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))?;
         if group.is_cluster() {
-            new.command(&["CLUSTER", "FAILOVER"])?;
-            let is_promoted =
-                poll(HANDOVER_TIMEOUT, || Ok(replication_field(&mut new, "role")? == "master"))?;
-            return if is_promoted { Ok(()) } else { Err(StepError::SwitchoverAborted(to.to_owned())) };
+            return hand_over_shard(&mut old, &mut new, to);
         }
-        let mut old = self.client(&group.name, from)?;
         let mut sentinels = self.sentinels(group)?;
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
@@ -164,6 +167,18 @@ fn hand_over(old: &mut RedisClient, (host, port): &(String, u16), to: &str) -> R
     } else {
         Ok(())
     }
+}
+
+fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Result<(), StepError> {
+    new.command(&["CLUSTER", "FAILOVER"])?;
+    if !poll(HANDOVER_TIMEOUT, || Ok(replication_field(new, "role")? == "master"))? {
+        return Err(StepError::SwitchoverAborted(to.to_owned()));
+    }
+    // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
+    if poll(HANDOVER_TIMEOUT, || Ok(replication_field(old, "role")? != "master"))? {
+        let _ = old.command(&["CLIENT", "UNPAUSE"]);
+    }
+    Ok(())
 }
 
 /// For Redis 6.0. Writes that the old primary has not sent when it becomes a replica are lost.

@@ -223,6 +223,8 @@ pub enum Risk {
     Removal,
     /// Another unit is stopped and disabled, and its server replaced
     Takeover,
+    /// A stopped server gets new files, whose effect on its data is unknown
+    Unchecked,
 }
 
 /// How to fix a difference.

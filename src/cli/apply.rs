@@ -181,10 +181,11 @@ fn try_run(
 
 fn dry_run(fleet: &Fleet<'_>, goal: &Goal, output: &mut Output) -> Exit {
     let steps = plan(&fleet.groups, goal);
-    output.print(report::plan::human("Plan", &steps, output.human_options()));
+    // With the wrong program on a host, the plan is wrong too.
     if let Err(error) = fleet.preflight(&steps) {
         return fail(&error, output);
     }
+    output.print(report::plan::human("Plan", &steps, output.human_options()));
     let starts_servers =
         |group: &str| steps.iter().any(|step| step.group == group && step.operation == Operation::Start);
     let unhealthy = fleet.first_unhealthy().filter(|(group, _)| !starts_servers(group));

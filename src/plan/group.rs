@@ -59,6 +59,8 @@ pub(crate) struct Member {
     /// `replica-priority` on the server, and in the spec.
     pub priority: u32,
     pub wanted_priority: u32,
+    /// `min-replicas-to-write` in the spec.
+    pub min_replicas: u32,
     /// Whether it has the `FAILOVER` command.
     pub can_hand_over: bool,
     pub data: Data,
@@ -105,6 +107,7 @@ pub(crate) enum Link {
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Data {
+    /// For a stopped server, whether it may have some in its files.
     pub has_keys: bool,
     /// Whether it has its keys again after a restart with the spec's settings.
     pub survives_restart: bool,
@@ -165,9 +168,14 @@ pub(crate) struct SentinelView {
 
 impl Member {
     pub(super) fn declared(node: &AnyNode<'_>) -> Self {
-        let priority = node.config().and_then(|config| config.number("replica-priority"));
-        let wanted_priority = priority.and_then(|priority| priority.try_into().ok()).unwrap_or_default();
-        Member { name: node.id().to_string(), is_declared: true, wanted_priority, ..Member::default() }
+        let number = |name| node.config()?.number(name)?.try_into().ok();
+        Member {
+            name: node.id().to_string(),
+            is_declared: true,
+            wanted_priority: number("replica-priority").unwrap_or_default(),
+            min_replicas: number("min-replicas-to-write").unwrap_or_default(),
+            ..Member::default()
+        }
     }
 
     pub(crate) fn is_running(&self) -> bool {

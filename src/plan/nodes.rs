@@ -35,11 +35,17 @@ impl Planner<'_> {
 
     pub(super) fn update_nodes(&mut self) {
         self.configure(Phase::Grant);
-        self.add(
-            Phase::Install,
-            self.names(|member| member.is_selected && member.work.needs_install),
-            Operation::Install,
-        );
+        let is_due = |member: &Member| member.is_selected && member.work.needs_install;
+        let stopped =
+            self.names(|member| is_due(member) && member.status == Status::Stopped && member.data.has_keys);
+        let unchecked = stopped.iter().map(|name| {
+            let reason = format!(
+                "{name} is stopped, so the effect of the new files on its data and clients is unknown. To see it, start \
+                 its unit first"
+            );
+            Warning::new(Risk::Unchecked, reason)
+        });
+        self.add(Phase::Install, self.names(is_due), Operation::Install).risks(unchecked);
         self.configure(Phase::Configure);
         self.configure(Phase::Revoke);
     }
@@ -69,9 +75,12 @@ impl Planner<'_> {
         let (new, old): (Vec<_>, Vec<_>) = stopped.into_iter().partition(|member| member.is_new);
         // `start.sh` only lets a former primary start once it can ask its replicas whether they have keys.
         for is_primary in [false, true] {
-            let names =
-                old.iter().filter(|member| member.is_primary() == is_primary).map(|member| &member.name);
-            self.add(phase, names, Operation::Start).until(&[Condition::Responds]);
+            let members = || old.iter().filter(|member| member.is_primary() == is_primary);
+            let losses: Vec<Warning> =
+                members().filter_map(|member| self.loss_at_start(&member.name)).collect();
+            self.add(phase, members().map(|member| &member.name), Operation::Start)
+                .until(&[Condition::Responds])
+                .risks(losses);
         }
         let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
         let mut primary = self.group.primary().map(|primary| primary.name.clone());
@@ -93,6 +102,24 @@ impl Planner<'_> {
         }
         let has_roles = matches!(self.group.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_));
         if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
+    }
+
+    /// Replicas copy whatever their primary has loaded, which after a crash is less than they have.
+    fn loss_at_start(&self, name: &str) -> Option<Warning> {
+        let replica = self
+            .group
+            .replicas_of(name)
+            .filter(|replica| replica.data.has_keys)
+            .max_by_key(|replica| replica.data.offset)?;
+        let way_out = if self.group.is_cluster() || !self.group.watchers.is_empty() {
+            "wait for the failover".to_owned()
+        } else {
+            format!("send `REPLICAOF NO ONE` to {}", replica.name)
+        };
+        let reason = format!(
+            "the replicas of {name} drop all writes that it has not saved. To keep them, {way_out}, and run this again"
+        );
+        Some(Warning::new(Risk::DataLoss, reason))
     }
 
     pub(super) fn remove_undeclared(&mut self) {

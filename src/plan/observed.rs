@@ -47,6 +47,8 @@ pub(crate) struct OnHost {
     pub needs_install: bool,
     /// Whether its data directory has neither a working file nor data.
     pub is_new: bool,
+    /// Whether it is stopped, and has data files or an installed unit with another data directory.
+    pub has_saved_data: bool,
     /// The `replicaof` of its working file.
     pub saved_primary: Option<(String, u16)>,
     /// Whether its unit recorded another stamp at the last start than the spec has.
@@ -190,7 +192,10 @@ impl<'m> Observed<'m> {
         let failed = |name| self.field(name) == Some("err");
         let history = ["master_replid", "master_replid2"].into_iter().filter_map(|name| self.field(name));
         Data {
-            has_keys: fields().any(|(name, _)| is_database(name)) || self.number("curr_items") > 0,
+            has_keys: fields().any(|(name, _)| is_database(name))
+                || self.number("curr_items") > 0
+                || self.state.info_fields().is_none()
+                    && self.on_host.as_ref().is_some_and(|host| host.has_saved_data),
             survives_restart: false,
             is_rewriting_aof: self.number("aof_rewrite_in_progress") + self.number("aof_rewrite_scheduled")
                 > 0,

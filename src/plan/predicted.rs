@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::group::{ClusterState, Data, Group, Link, Member, PeerView, Role, SentinelView, Status, Watcher};
+use super::step::Blocker;
 use super::work::{Circumstances, RestartReason, Work, saves_data};
 use super::{Goal, Step, plan};
 use crate::change::Diff;
-use crate::model::{AnyNode, Model};
+use crate::model::{AnyNode, Model, Topology};
 use crate::render::{NodeLayout, client_files, start_stamp};
 use crate::servers::catalog::Version;
 
@@ -22,7 +23,7 @@ pub(crate) fn for_diff(old: &Model, new: &Model, diff: &Diff<'_>) -> Vec<Step> {
         AnyNode::all(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node))).collect();
     removed.sort_by_key(AnyNode::id);
     let mut groups: Vec<Group> = Vec::new();
-    for (name, member) in declared.chain(removed.iter().map(|node| (node.group_dir(), specs.running(node)))) {
+    for (name, member) in declared.chain(removed.iter().map(|node| (node.group_dir(), specs.removed(node)))) {
         match groups.iter_mut().find(|group| group.name == name) {
             Some(group) => group.members.push(member),
             None => groups.push(Group { members: vec![member], ..Group::new(new, &name) }),
@@ -88,6 +89,22 @@ impl<'m> Specs<'m> {
         member
     }
 
+    /// `apply` finds a removed node on the hosts of the spec, or through the servers that know it.
+    fn removed(&self, old: &AnyNode<'m>) -> Member {
+        let mut member = self.running(old);
+        let has_host = |node: &AnyNode<'m>| {
+            self.new.hosts.iter().any(|host| host.address.as_str() == address(self.old, node).0)
+        };
+        let has_peers = matches!(old, AnyNode::Sentinel(..))
+            || matches!(old, AnyNode::Server(deployment, _) if !matches!(deployment.topology, Topology::Standalone));
+        let is_kept_peer =
+            |node: &AnyNode<'m>| has_peers && node.group_dir() == old.group_dir() && has_host(node);
+        if !has_host(old) && !self.old_nodes.values().any(is_kept_peer) {
+            member.work.blockers.push(Blocker::HostRemoved);
+        }
+        member
+    }
+
     fn declared(&self, node: &AnyNode<'m>, diff: &Diff<'_>) -> Member {
         let declared =
             Member { is_selected: true, has_unit: true, can_hand_over: true, ..Member::declared(node) };
@@ -120,6 +137,7 @@ impl<'m> Specs<'m> {
         let mut member = Member {
             is_declared: true,
             wanted_priority: declared.wanted_priority,
+            min_replicas: declared.min_replicas,
             work,
             ..self.running(old)
         };

@@ -25,18 +25,16 @@ impl Planner<'_> {
         let is_watched = !self.group.watchers.is_empty();
         // A stopped primary asks for its successor only if Sentinel manages it.
         let is_rival = |member: &&Member| {
-            member.is_primary()
-                && if member.is_running() {
-                    member.data.has_keys
-                } else {
-                    !is_watched && member.status == Status::Stopped && !member.is_new
-                }
+            member.is_primary() && member.data.has_keys && (member.is_running() || !is_watched)
         };
         match others.iter().find(is_rival) {
             Some(rival) if is_watched => {
                 self.wait(Phase::Settle, vec![rival.name.clone()], &[Condition::Synchronized])?;
             }
             Some(rival) if !rival.is_running() && !primary.data.has_keys => {}
+            Some(rival) if !rival.is_running() => {
+                return Err(self.block(&rival.name, Blocker::ReplacedPrimary(primary.name)));
+            }
             Some(rival) => return Err(self.block(&rival.name, Blocker::TwoPrimaries(primary.name))),
             None => {}
         }

@@ -100,6 +100,15 @@ impl Planner<'_> {
             } else if let Some((primary, original)) = stand_in {
                 self.switch_over(Phase::Restart, &primary, &original, false);
             } else if let Some(primary) = due_primary {
+                let is_left_behind = |replica: &Member| {
+                    !replica.is_selected && (replica.work.needs_install || !replica.work.restart.is_empty())
+                };
+                if primary.work.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
+                    && self.group.replicas_of(&primary.name).any(is_left_behind)
+                {
+                    self.block(&primary.name, Blocker::ReplicasFirst);
+                    break;
+                }
                 // A cluster node without slots cannot fail over, and has no clients.
                 let serves = !self.group.is_cluster() || primary.has_slots();
                 match self.successor(&primary.name).filter(|_| serves) {
@@ -124,7 +133,14 @@ impl Planner<'_> {
             self.block(name, Blocker::NoSuccessor);
         }
         let downtime = Warning::new(Risk::Downtime, "no other server takes its clients while it restarts");
-        let loss = Warning::new(Risk::DataLoss, "it saves nothing, so it comes back empty");
+        let loss = Warning::new(Risk::DataLoss, "it comes back without its keys");
+        let siblings = member.primary().map(|primary| self.group.replicas_of(primary).count());
+        let refusal = siblings.filter(|count| *count <= member.min_replicas as usize).map(|_| {
+            Warning::new(
+                Risk::Downtime,
+                "with `min-replicas-to-write`, the primary refuses writes while a replica restarts",
+            )
+        });
         let requires =
             if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group.health() };
         let phase = if is_sentinel { Phase::RestartSentinels } else { Phase::Restart };
@@ -135,6 +151,7 @@ impl Planner<'_> {
             .until(&[Condition::Responds])
             .risks(member.work.restart_risks.clone())
             .risks(has_downtime.then_some(downtime))
+            .risks(refusal)
             .risks(loses_data.then_some(loss));
         self.simulate(name, |member| {
             member.work.restart.clear();

@@ -115,6 +115,16 @@ pub(crate) enum Blocker {
     )]
     TwoPrimaries(String),
     #[error(
+        "it would start as a second primary beside {0}: rename its data directory, so that it starts as an empty replica"
+    )]
+    ReplacedPrimary(String),
+    #[error("its replicas could not copy the data of the new version: select them too")]
+    ReplicasFirst,
+    #[error(
+        "`apply` cannot find it, because its host has left the spec: keep that in `[hosts]` for one more run"
+    )]
+    HostRemoved,
+    #[error(
         "no server is the primary: start the old one, or send `REPLICAOF NO ONE` to the replica with the highest `master_repl_offset`"
     )]
     NoPrimary,

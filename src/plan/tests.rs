@@ -265,3 +265,46 @@ fn keys_that_do_not_fit_are_a_risk() {
     group.members[1].data.memory_limit = 60 << 20;
     assert_eq!(outline(&group), ["move-slots b"]);
 }
+
+#[test]
+fn a_stopped_primary_may_have_less_than_its_replicas() {
+    let mut group = watched(replicated());
+    group.members[0].status = Status::Stopped;
+    assert_eq!(outline(&group), ["start a !data-loss"]);
+}
+
+#[test]
+fn new_files_for_a_stopped_server_are_a_risk_if_it_has_data() {
+    let mut group = replicated();
+    (group.members[2].status, group.members[2].work.needs_install) = (Status::Stopped, true);
+    assert_eq!(outline(&group), ["install c !unchecked", "start c"]);
+    group.members[2].data.has_keys = false;
+    assert_eq!(outline(&group), ["install c", "start c"]);
+}
+
+#[test]
+fn a_replaced_primary_only_starts_without_its_data() {
+    let mut group = replicated();
+    (group.members[0].status, group.members[1].role) = (Status::Stopped, Role::Primary);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplacedPrimary("b".to_owned())));
+    group.members[0].data.has_keys = false;
+    assert_eq!(outline(&group), ["replicate c", "start a"]);
+}
+
+#[test]
+fn restarting_a_required_replica_is_downtime() {
+    let mut group = replicated();
+    group.members[2].work.restart.push(RestartReason::Startup);
+    for (min_replicas, expected) in [(1, "restart c"), (2, "restart c !downtime")] {
+        group.members[2].min_replicas = min_replicas;
+        assert_eq!(outline(&group), [expected]);
+    }
+}
+
+#[test]
+fn a_primary_is_not_upgraded_ahead_of_its_replicas() {
+    let mut group = needing_restart(replicated());
+    group.members[0].work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));
+    group.members[2].is_selected = false;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplicasFirst));
+}

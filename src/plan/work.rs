@@ -33,6 +33,8 @@ pub(crate) struct Update {
     pub(super) is_internal_login: bool,
     /// Whether it cannot be left to a restart.
     is_urgent: bool,
+    /// Whether the default user needs no password afterwards.
+    removes_login: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -98,8 +100,10 @@ impl Work {
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
         let is_default_user = subject.name() == Some("default") || setting == "requirepass";
-        // The phases keep replicas and sentinels logged in.
-        risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && !is_default_user);
+        let is_derived = matches!(node, AnyNode::Server(deployment, _)
+            if deployment.users.iter().any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some()));
+        // The phases keep replicas and sentinels logged in. A user that the spec declares may have other clients.
+        risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
         let phase = match (subject, &change.action) {
             (Subject::User(_), Some(Action::Commands(_))) => Phase::Grant,
             (Subject::User(_), _) => Phase::Revoke,
@@ -139,8 +143,18 @@ impl Work {
         let is_urgent = phase == Phase::Grant && is_new_login
             || REPLICATION_LOGIN.contains(&setting)
             || PERSISTENCE.contains(&setting);
-        let update =
-            Update { subject: subject.clone(), value, commands, phase, risk, is_internal_login, is_urgent };
+        let removes_login =
+            is_default_user && risk.as_ref().is_some_and(|warning| warning.risk == Risk::Exposure);
+        let update = Update {
+            subject: subject.clone(),
+            value,
+            commands,
+            phase,
+            risk,
+            is_internal_login,
+            is_urgent,
+            removes_login,
+        };
         if setting == "requirepass" && change.live == ComparedValue::Secret && !known.accepts_requirepass {
             self.updates.extend(update.as_additional_password());
         }
@@ -177,6 +191,10 @@ impl Work {
 
     /// Keeps only the updates that must come before a restart. The running version may refuse the others.
     fn defer_to_restart(&mut self) {
+        // Restarted replicas no longer log in, so their primary must not ask for it.
+        for update in self.updates.iter_mut().filter(|update| update.removes_login) {
+            (update.phase, update.is_urgent) = (Phase::Grant, true);
+        }
         let (urgent, deferred): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.updates).into_iter().partition(|update| update.is_urgent);
         self.restart_risks.extend(deferred.into_iter().filter_map(|update| update.risk));
@@ -212,7 +230,10 @@ impl Update {
 
 pub(super) fn saves_data(node: &AnyNode<'_>) -> bool {
     let config = node.config().filter(|_| matches!(node, AnyNode::Server(..)));
-    config.is_some_and(|config| config.saves_snapshots() || config.bool_equals("appendonly", true))
+    config.is_some_and(|config| {
+        config.saves_snapshots() && !config.has_flag("shutdown-on-sigterm", "nosave")
+            || config.bool_equals("appendonly", true)
+    })
 }
 
 fn is_used_between_nodes(topology: &Topology, setting: &str) -> bool {

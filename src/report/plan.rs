@@ -229,7 +229,7 @@ fn way_out(problem: &Problem) -> &'static str {
     match problem {
         Problem::Unresponsive(_) => {
             "if it hangs or has a broken configuration, stop its unit: the next run starts it with the spec's files. If it has a password \
-             that is not in the spec, put that into REDISCLI_AUTH"
+             that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user"
         }
         Problem::Stopped => "start it, or remove it from the spec",
         Problem::Busy(Activity::FailingOver) => {

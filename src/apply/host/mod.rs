@@ -42,9 +42,7 @@ pub(crate) trait Host: Send + Sync {
     fn log(&self, unit: &str) -> String;
 
     /// The unit whose main process this is.
-    fn unit_of(&self, _pid: &str) -> Result<Option<String>, HostError> {
-        Ok(None)
-    }
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
 
     /// The secrets that a unit gets from its drop-ins.
     fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {

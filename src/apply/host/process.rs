@@ -127,6 +127,17 @@ impl Host for ProcessHost {
         self.dir.join(unit).to_string_lossy().into_owned()
     }
 
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
+        let has_pid = |unit: &String| {
+            self.process(unit).is_some_and(|(own, _)| own.as_raw_nonzero().to_string() == pid)
+        };
+        Ok(self
+            .rendered_units()?
+            .into_iter()
+            .map(|(unit, _)| unit)
+            .find(|unit| self.is_running(unit) && has_pid(unit)))
+    }
+
     fn sysctl_path(&self) -> Option<String> {
         None
     }

@@ -17,6 +17,7 @@ pub(super) struct Terminal<'o> {
     yes: bool,
     /// Whether the line of a step still lacks its result.
     is_line_open: bool,
+    is_in_step: bool,
     /// The reasons for waiting that were shown since the last step.
     reported: Vec<Unmet>,
     finished: usize,
@@ -29,6 +30,7 @@ impl<'o> Terminal<'o> {
             output,
             yes,
             is_line_open: false,
+            is_in_step: false,
             reported: Vec::new(),
             finished: 0,
             start: Instant::now(),
@@ -67,7 +69,8 @@ impl Console for Terminal<'_> {
     fn waiting(&mut self, group: &str, reason: &Unmet, elapsed: Duration) {
         if elapsed >= REPORT_WAIT_AFTER && !self.reported.contains(reason) {
             self.end_line();
-            self.output.print(format!("  waiting for {group}: {reason}\n"));
+            let prefix = if self.is_in_step { "  ".to_owned() } else { format!("{group}: ") };
+            self.output.print(format!("{prefix}waiting, because {reason}\n"));
             self.reported.push(reason.clone());
         }
     }
@@ -75,13 +78,14 @@ impl Console for Terminal<'_> {
     fn started(&mut self, step: &Step) {
         self.end_line();
         self.output.print(format!("{}: {} ...", step.group, report::plan::describe(step)));
-        self.is_line_open = true;
+        (self.is_line_open, self.is_in_step) = (true, true);
         self.reported.clear();
     }
 
     fn finished(&mut self, _: &Step, elapsed: Duration) {
         let indent = if std::mem::take(&mut self.is_line_open) { " " } else { "  " };
         self.output.print(format!("{indent}done ({:.1}s)\n", elapsed.as_secs_f32()));
+        self.is_in_step = false;
         self.finished += 1;
     }
 }

@@ -136,6 +136,7 @@ fn no_edit_is_understated() {
             "replicas = [\"b\"]\nservice.program = \"/opt/redis-server\"",
             "sessions: restart b",
         ),
+        ("address = \"10.0.", "address = \"10.1.", "its host has left the spec"),
         ("quorum = 2", "quorum = 2, master-name = \"other\"", "make the sentinels a, b, c monitor a"),
     ];
     for (old, new, expected) in cases {

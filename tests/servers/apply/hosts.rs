@@ -7,7 +7,6 @@ use super::interruptions::{Fault, survive};
 use super::refusals::assert_refused;
 use crate::support::cli::capture;
 use crate::support::hosts::TestHost;
-use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology, password_on_hosts};
 use crate::support::wait::until;
@@ -145,10 +144,10 @@ fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
     survive(&mut site, Fault::CutConnection, 2);
 }
 
-/// `scripts/test --long` makes more than 200 kills.
+/// More than 200 kills. docs/performance.md has the recorded results.
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --hosts"]
-fn kills_and_frozen_replicas_lose_no_write_as_root() {
+#[ignore = "needs root, Docker and an hour: run scripts/test --hosts --long"]
+fn long_run_of_kills_loses_no_write_as_root() {
     let [old_redis, redis, old_valkey, valkey] = [
         Servers::get(Engine::Redis, "6.2"),
         newest(Engine::Redis),
@@ -165,7 +164,6 @@ fn kills_and_frozen_replicas_lose_no_write_as_root() {
         Spec { persists: true, has_tls: true, uses_host_names: true, ..Spec::new(redis, Topology::Cluster) },
         Spec { persists: true, ..Spec::new(valkey, Topology::Cluster) },
     ];
-    let (count, [kills, others]) = if is_exhaustive() { (specs.len(), [26, 3]) } else { (1, [3, 1]) };
     let run = |index: usize| {
         let mut site = Site::on_hosts(specs[index].clone(), 4);
         site.spec.set("maxmemory", "\"400mb\"");
@@ -173,15 +171,13 @@ fn kills_and_frozen_replicas_lose_no_write_as_root() {
         if index == 1 {
             site.fill(150, 10_000);
         }
-        for (fault, count) in
-            [(Fault::Kill, kills), (Fault::FreezeReplica, others), (Fault::CutConnection, others)]
-        {
+        for (fault, count) in [(Fault::Kill, 26), (Fault::FreezeReplica, 2), (Fault::CutConnection, 2)] {
             survive(&mut site, fault, count);
         }
     };
     std::thread::scope(|scope| {
-        for first in [0, 1] {
-            scope.spawn(move || (first..count).step_by(2).for_each(run));
+        for first in 0..3 {
+            scope.spawn(move || (first..8).step_by(3).for_each(run));
         }
     });
 }

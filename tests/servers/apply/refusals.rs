@@ -37,6 +37,11 @@ fn each_risk_needs_its_own_flag() {
     site.spec.persists = true;
     site.apply("downtime,eviction");
     assert_eq!(site.key_count(), 1);
+
+    // Stopping it is no way around the flags.
+    site.signal("h1", "TERM");
+    site.spec.set("maxmemory", "\"8mb\"");
+    assert_refused(&site.run(&["apply", "--yes"]), "--allow unchecked");
 }
 
 #[test]

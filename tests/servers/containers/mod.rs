@@ -122,16 +122,14 @@ fn only_faulty_units_fail_under_systemd_as_root() {
     let hosts = TestHosts::start(1);
     let host = &hosts.hosts[0];
     let binary = Servers::get(Engine::Redis, "7.0").binary.canonicalize().unwrap();
-    host.run(&format!(
-        "ln -s {} /usr/bin/redis-server; install -d -o redis /var/lib/redis",
-        binary.display()
-    ));
+    host.run("install -d -o redis /var/lib/redis");
     host.write("/etc/systemd/system/redis.service.d/test.conf", "[Service]\nTimeoutStartSec=5");
     let start = |case: &Path| {
         for (name, dir) in [("redis.service", "/etc/systemd/system"), ("redis.conf", "/etc")] {
+            let text = std::fs::read_to_string(case.join(name)).unwrap_or_default();
             host.write(
                 &format!("{dir}/{name}"),
-                &std::fs::read_to_string(case.join(name)).unwrap_or_default(),
+                &text.replace("/usr/bin/redis-server", binary.to_str().unwrap()),
             );
         }
         host.run("systemctl daemon-reload; systemctl restart redis || true");
