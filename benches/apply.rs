@@ -26,10 +26,11 @@ fn main() {
     let only = std::env::args().skip(1).find(|arg| arg != "--bench").unwrap_or_default();
     for server in Servers::get_each(&versions) {
         if "stall".contains(&only) {
-            let [sentinel, cluster] =
-                [Topology::Sentinel, Topology::Cluster].map(|kind| longest_stall(server, kind));
+            let [sentinel, replicated, cluster] =
+                [Topology::Sentinel, Topology::Replicated, Topology::Cluster]
+                    .map(|kind| longest_stall(server, kind));
             println!(
-                "RESULT {server}: clients stall {sentinel:.2?} with Sentinel, {cluster:.2?} in a cluster"
+                "RESULT {server}: clients stall {sentinel:.2?} with Sentinel, {replicated:.2?} without, {cluster:.2?} in a cluster"
             );
         }
         if "growth".contains(&only) {
@@ -43,7 +44,7 @@ fn longest_stall(server: &'static Server, topology: Topology) -> Duration {
     let writer = site.writer();
     for round in 0..RESTARTS {
         site.spec.set("tcp-backlog", 100 + round);
-        site.apply("");
+        site.apply(if topology == Topology::Replicated { "downtime" } else { "" });
     }
     writer.finish().longest_stall
 }

@@ -308,7 +308,7 @@ const HAZARDS: &[Hazard] = &[
                   the new one",
     },
     Hazard {
-        settings: &["masterauth", "masteruser", "primaryauth", "primaryuser"],
+        settings: &super::REPLICATION_LOGIN,
         is_safe: changes_to_non_empty,
         kind: Some(Risk::Downtime),
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",

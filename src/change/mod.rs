@@ -41,6 +41,9 @@ use crate::live::{self, Identity, NodeState};
 use crate::model::{AnyNode, Model};
 use crate::render::SecretSource;
 
+/// How replicas log in to their primary.
+pub(crate) const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
+
 /// The result of the comparison for one node.
 #[derive(Debug, Clone)]
 pub struct NodeReport<'m> {

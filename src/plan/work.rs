@@ -1,12 +1,11 @@
 //! Sorts the differences of one node into live updates and reasons for a restart.
 
 use super::step::{Blocker, Phase, Warning};
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject, apply_rank};
+use crate::change::{
+    Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
+};
 use crate::model::{AnyNode, Model, Topology};
 use crate::servers::catalog::{Release, minor};
-
-/// How replicas log in to their primary.
-const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
 
 const PERSISTENCE: [&str; 2] = ["appendonly", "save"];
 

@@ -209,9 +209,6 @@ const PORT_SETTINGS: [&str; 2] = ["port", "tls-port"];
 /// Settings that all servers of a deployment must change together.
 const INTER_NODE_TLS_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
 
-/// How replicas log in to their primary.
-const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
-
 /// Adapts a result of the drift comparison for a diff between two specs.
 fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let is_new = change.class == ChangeClass::Unreadable;
@@ -242,7 +239,8 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
             change.action = Some(Action::risky_restart(Risk::Downtime, risk));
         }
         Subject::Setting(name)
-            if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != ComparedValue::Absent =>
+            if super::REPLICATION_LOGIN.contains(&name.as_str())
+                && change.wanted != ComparedValue::Absent =>
         {
             if let Some(Action::Commands(commands)) = &mut change.action {
                 let commands = std::mem::take(commands);

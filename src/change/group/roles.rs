@@ -282,11 +282,12 @@ pub(in crate::change) fn broken_link_advice(
     primary: &ObservedServer<'_>,
     reports: &[NodeReport<'_>],
 ) -> Action {
-    const LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
     let user = deployment.replication.as_ref().and_then(|login| login.user.as_ref());
     let user = user.map_or("default", |user| user.value.as_str());
     let is_replica_login = |change: &Change| match &change.subject {
-        Subject::Setting(name) => change.class.is_drift() && LOGIN.contains(&name.as_str()),
+        Subject::Setting(name) => {
+            change.class.is_drift() && crate::change::REPLICATION_LOGIN.contains(&name.as_str())
+        }
         _ => false,
     };
     // Additional users or passwords do not break a login.

@@ -63,9 +63,6 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
     (&["apply", "spec.toml", "--no-ssh", "--dry-run", "--connect-timeout", "50ms"], 1),
     (&["failover", "spec.toml", "whole", "--no-ssh", "--connect-timeout", "50ms"], 2),
-    // tests/servers/apply starts servers.
-    (&["up", "no-such-spec.toml"], 2),
-    (&["down", "no-such-spec.toml"], 2),
     (&["upgrade", "spec.toml", "--to", "8.0"], 1),
     (&["design", "session"], 0),
     (&["graph", "spec.toml"], 0),
@@ -129,6 +126,8 @@ fn invocations_cover_every_command() {
         .collect();
     names.retain(|name| *name != "help");
     assert_eq!(names, crate::generated_cli::COMMANDS);
+    // These start and stop servers, so tests/servers/apply checks them.
+    names.retain(|name| !["up", "down"].contains(name));
     for name in names {
         assert!(INVOCATIONS.iter().any(|(args, _)| args[0] == name), "{name}");
     }

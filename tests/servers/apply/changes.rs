@@ -30,10 +30,15 @@ fn the_shop_example_runs_without_drift() {
     let up = run(&["up"]);
     let login = up.out.lines().find(|line| line.contains("SESSIONS_ADMIN")).unwrap_or("false");
     let ping = capture(std::process::Command::new("sh").args(["-c", &format!("{login} PING")]));
+    let files =
+        dir.path().read_dir().unwrap().flat_map(|fleet| fleet.unwrap().path().join("secrets").read_dir());
+    let secrets: Vec<String> =
+        files.flatten().map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()).collect();
     let [drift, analyze, again, down] =
         [&["drift", "--local"][..], &["analyze", "--local"], &["apply", "--local"], &["down"]].map(run);
     assert_eq!(up.code, Some(0), "{}", up.combined_output());
     assert_eq!(ping.out, "PONG\n");
+    assert!(!secrets.is_empty() && !secrets.iter().any(|secret| up.combined_output().contains(secret)));
     assert_eq!((drift.code, analyze.code), (Some(0), Some(0)), "{}{}", drift.out, analyze.out);
     assert_eq!(again.out, "nothing to do\n");
     assert!(down.out.starts_with("stopped 16 servers"), "{}", down.combined_output());

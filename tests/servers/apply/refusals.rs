@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use super::changes::newest;
-use crate::support::cli::Run;
+use crate::support::cli::{Run, run_in};
 use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology};
 use crate::support::wait::until;
@@ -37,6 +37,23 @@ fn each_risk_needs_its_own_flag() {
     site.spec.persists = true;
     site.apply("downtime,eviction");
     assert_eq!(site.key_count(), 1);
+
+    // A server that is told not to save when it stops would lose them.
+    let persistent = site.spec.clone();
+    std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
+    site.spec.set("databases", 30);
+    site.run(&["apply", "--dry-run"]);
+    for name in ["old.toml", "site.toml"] {
+        let text = std::fs::read_to_string(site.path(name)).unwrap();
+        std::fs::write(
+            site.path(name),
+            text.replace("appendonly = true", "shutdown-on-sigterm = \"nosave\""),
+        )
+        .unwrap();
+    }
+    let diff = run_in(&site.path(""), &["diff", "old.toml", "site.toml"]).out;
+    assert!(diff.contains("it comes back without its keys"), "{diff}");
+    site.spec = persistent;
 
     // Stopping it is no way around the flags.
     site.signal("h1", "TERM");
@@ -114,4 +131,51 @@ fn a_former_primary_with_data_starts_as_a_replica() {
     // It has never been a primary, not even for a moment.
     let log = site.unit_file("h1", "log");
     assert!(!log.rsplit("Server initialized").next().unwrap().contains(":M "), "{log}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_crashed_primary_is_not_started_over_newer_replicas() {
+    for topology in [Topology::Sentinel, Topology::Cluster] {
+        let site = Site::local(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), topology) });
+        site.writer().finish();
+        site.signal(&site.primaries()[0], "KILL");
+        assert_refused(&site.run(&["apply", "--yes"]), "To keep them, wait for the failover");
+    }
+}
+
+/// Follows "If the primary is down" in docs/apply.md.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_replica_replaces_a_crashed_primary_without_sentinel() {
+    let spec =
+        Spec { persists: true, hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
+    let site = Site::local(spec);
+    site.writer().finish();
+    let (keys, dir) = (site.key_count(), site.query::<(String, String)>("h1", "CONFIG GET dir").1);
+    site.signal("h1", "KILL");
+    assert_refused(&site.run(&["apply", "--yes"]), "send `REPLICAOF NO ONE` to h2");
+    let () = site.query("h2", "REPLICAOF NO ONE");
+    assert_refused(&site.run(&["apply", "--yes"]), "data directory");
+    std::fs::rename(&dir, format!("{dir}.old")).unwrap();
+    site.apply("");
+    assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], keys));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_upgrade_starts_with_the_replicas_and_has_no_way_back() {
+    let old = Servers::get(Engine::Redis, "7.0");
+    let mut spec = Spec { persists: true, hosts: vec![1, 2], ..Spec::new(old, Topology::Replicated) };
+    spec.set("min-replicas-to-write", 1);
+    let mut site = Site::local(spec);
+    site.spec.server = newest(Engine::Redis);
+    assert_refused(
+        &site.run(&["apply", "cache/h1", "--yes", "--allow=irreversible,downtime"]),
+        "select them too",
+    );
+    assert_refused(&site.run(&["apply", "--yes"]), "the primary refuses writes while a replica restarts");
+    site.apply("irreversible,downtime");
+    site.spec.server = old;
+    assert_refused(&site.run(&["apply", "--yes", "--allow=irreversible,downtime,data-loss"]), "cannot load the data");
 }
