@@ -259,6 +259,8 @@ impl Chart<'_> {
         };
         let config =
             std::iter::once(name.with_text("")).chain(sections.flat_map(blocks).map(without_template_lines));
+        let unseen = FileEntry::Unknown("its Helm chart may provide it".to_owned());
+        container.files.insert(Path::new("/"), unseen, name.span());
         container.files.insert(Path::new(CONFIG_PATH), FileEntry::File(config.collect()), name.span());
         container
     }
