@@ -11,16 +11,19 @@ configMapGenerator:
       - out/sessions/sessions-0/redis.conf
       - out/sessions/sessions-0/users.acl
       - out/sessions/sessions-0/start.sh
+      - out/sessions/sessions-0/start.vars
   - name: sessions-1
     files:
       - out/sessions/sessions-1/redis.conf
       - out/sessions/sessions-1/users.acl
       - out/sessions/sessions-1/start.sh
+      - out/sessions/sessions-1/start.vars
   - name: sessions-2
     files:
       - out/sessions/sessions-2/redis.conf
       - out/sessions/sessions-2/users.acl
       - out/sessions/sessions-2/start.sh
+      - out/sessions/sessions-2/start.vars
 secretGenerator:
   - name: sessions-secrets
     envs:

@@ -71,18 +71,21 @@ spec:
                     - { key: redis.conf, path: sessions-0/redis.conf }
                     - { key: users.acl, path: sessions-0/users.acl }
                     - { key: start.sh, path: sessions-0/start.sh }
+                    - { key: start.vars, path: sessions-0/start.vars }
               - configMap:
                   name: sessions-1
                   items:
                     - { key: redis.conf, path: sessions-1/redis.conf }
                     - { key: users.acl, path: sessions-1/users.acl }
                     - { key: start.sh, path: sessions-1/start.sh }
+                    - { key: start.vars, path: sessions-1/start.vars }
               - configMap:
                   name: sessions-2
                   items:
                     - { key: redis.conf, path: sessions-2/redis.conf }
                     - { key: users.acl, path: sessions-2/users.acl }
                     - { key: start.sh, path: sessions-2/start.sh }
+                    - { key: start.vars, path: sessions-2/start.vars }
   volumeClaimTemplates:
     - metadata:
         name: data

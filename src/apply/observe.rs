@@ -167,6 +167,7 @@ impl<'a> Fleet<'a> {
         let passwords = preferred
             .iter()
             .map(|login| login.password.clone())
+            .chain(self.access.login.as_ref().and_then(|login| login.password_for(&node.node)).cloned())
             .chain(node.secrets.previous().map(|secret| Sensitive(secret.0.clone())));
         let users = [admin, None].into_iter().chain(node.secrets.saved_admins.iter().cloned().map(Some));
         let others = passwords.flat_map(|password| {

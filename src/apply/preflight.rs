@@ -37,7 +37,7 @@ impl Fleet<'_> {
             };
             let mut found = node.check_host(host).map_err(|error| self.host_error(node, &error))?;
             if matches!(node.node, AnyNode::Server(deployment, _) if !deployment.users.is_empty() && deployment.admin().is_none())
-                && self.access.login.is_none()
+                && self.access.login.as_ref().is_none_or(|login| login.user.is_none())
             {
                 found.push(format!("`{group}` has no user that may change its servers: declare one with `rules = \"~* +@all\"`"));
             }

@@ -278,7 +278,7 @@ mod tests {
 
     #[test]
     fn markers_match_the_start_script() {
-        let script = include_str!("../../templates/start.sh.j2");
+        let script = include_str!("../../templates/start.sh");
         assert!(script.contains(&format!("\"{CHECKSUM_PREFIX}$sum\"")));
         assert!(script.contains(&format!("{}\\n", String::from_utf8_lossy(SECRETS_COMMENT))));
     }

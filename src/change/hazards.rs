@@ -202,7 +202,7 @@ const HAZARDS: &[Hazard] = &[
         is_safe: never_safe,
         kind: Some(Risk::DataLoss),
         warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
-                  docs/rollout.md",
+                  `cachewright explain rollout#data-files`",
     },
     Hazard {
         settings: &["databases"],

@@ -84,8 +84,8 @@ pub(super) fn password_syntax(model: &Model) -> &'static str {
 
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
 pub(super) fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
-    let permissions = deployment.permissions(user);
-    permissions.enabled && permissions.nopass && user.passwords.is_empty()
+    let permissions = || deployment.permissions(user);
+    user.passwords.is_empty() && permissions().enabled && permissions().nopass
 }
 
 /// Whether protected mode refuses other hosts if no password is needed.

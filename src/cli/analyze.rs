@@ -1,17 +1,16 @@
 //! `cachewright analyze`.
 
-mod url;
-
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::args::{ConnectionArgs, FileAccessArgs};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::drift::access;
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
 use super::spec::LoadedSpec;
+use super::url::{self, ServerUrl};
 use crate::analyze::analyze;
 use crate::diagnostic::Sources;
 use crate::live::select;
@@ -24,8 +23,8 @@ use crate::servers::value::parse_duration;
 #[derive(Debug, clap::Args)]
 pub(super) struct AnalyzeArgs {
     /// The spec; `-` reads standard input
-    #[arg(value_name = "SPEC", required_unless_present = "url")]
-    spec: Option<PathBuf>,
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
+    spec: PathBuf,
 
     /// What to analyze: a deployment (`sessions`), a node (`sessions/cache-a1`) or a host (`@cache-a1`). Default:
     /// everything
@@ -35,7 +34,7 @@ pub(super) struct AnalyzeArgs {
     /// Analyze a server without a spec: `redis://HOST:PORT`, `rediss://` for TLS, or `memcached://`. Repeat it for the
     /// other nodes of the same deployment. The password is in `REDISCLI_AUTH`
     #[arg(long, value_name = "URL", conflicts_with_all = ["spec", "via"])]
-    url: Vec<String>,
+    url: Vec<ServerUrl>,
 
     /// How long to measure. A few minutes show what more memory would buy
     #[arg(long = "for", value_name = "TIME", default_value = "1s", value_parser = parse_duration)]
@@ -58,6 +57,9 @@ pub(super) struct AnalyzeArgs {
     local: bool,
 
     #[command(flatten)]
+    exit: ExitArgs,
+
+    #[command(flatten)]
     file_access: FileAccessArgs,
 
     #[command(flatten)]
@@ -65,17 +67,13 @@ pub(super) struct AnalyzeArgs {
 }
 
 pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
-    // An error about a missing file would repeat the URL, and its password.
-    if args.spec.as_ref().is_some_and(|path| path.to_string_lossy().contains("://")) {
+    if args.selectors.iter().map(String::as_str).chain(args.spec.to_str()).any(|text| text.contains("://")) {
         return output.usage_error("to analyze a server without a spec, write `--url` before its URL");
     }
-    match args
-        .spec
-        .as_ref()
-        .map(|path| LoadedSpec::for_reading(path, &args.file_access, args.local, output))
-        .transpose()
-    {
-        Ok(spec) => run_with_spec(args, spec.as_ref(), output),
+    let load = || LoadedSpec::for_reading(&args.spec, &args.file_access, args.local, output);
+    match args.url.is_empty().then(load).transpose() {
+        Ok(Some(spec)) => spec.suggest_local(run_with_spec(args, Some(&spec), output), output),
+        Ok(None) => run_with_spec(args, None, output),
         Err(exit) => exit,
     }
 }
@@ -137,7 +135,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
                 Some(_) => Exit::Findings,
                 None => Exit::Clean,
             });
-            return exits.fold(Exit::Clean, Exit::most_severe);
+            return args.exit.adjust(exits.fold(Exit::Clean, Exit::most_severe));
         }
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use self::console::Terminal;
-use super::args::{ConnectionArgs, FileAccessArgs};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainFormat};
 use super::drift::access::access;
 use super::exit::Exit;
 use super::output::Output;
@@ -25,7 +25,7 @@ use crate::servers::value::parse_duration;
 #[derive(Debug, clap::Args)]
 pub(super) struct ApplyArgs {
     /// The spec
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// What to change: a deployment with its sentinels (`sessions`), a node (`sessions/cache-a1`) or a host
@@ -38,8 +38,9 @@ pub(super) struct ApplyArgs {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(override_usage = "cachewright failover [OPTIONS] [SPEC] <DEPLOYMENT>")]
 pub(super) struct FailoverArgs {
-    /// The spec
+    /// The spec. Default: cachewright.toml
     #[arg(value_name = "SPEC")]
     spec: PathBuf,
 
@@ -61,6 +62,13 @@ pub(super) struct RunArgs {
     /// Check the hosts and show the plan, but change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
+
+    /// How to print the plan of `--dry-run`
+    #[arg(long, value_name = "FORMAT", default_value = "human", requires = "dry_run")]
+    pub(super) format: PlainFormat,
+
+    #[command(flatten)]
+    pub(super) exit: ExitArgs,
 
     /// Do not ask before starting. Risks still need `--allow`
     #[arg(long, short)]
@@ -131,7 +139,10 @@ fn load_and_run(
 ) -> Exit {
     let spec = LoadedSpec::load(path, &args.file_access, strictness, output);
     let spec = spec.and_then(|spec| if args.local { spec.into_running_local(output) } else { Ok(spec) });
-    spec.map_or_else(|exit| exit, |spec| run(&spec, selectors, args, goal, output))
+    spec.map_or_else(
+        |exit| exit,
+        |spec| spec.suggest_local(run(&spec, selectors, args, goal, output), output),
+    )
 }
 
 pub(super) fn run(
@@ -173,31 +184,38 @@ fn try_run(
     };
     let options = Options { goal: goal(&fleet)?, allowed: args.allow.clone(), wait: args.wait };
     Ok(if args.dry_run {
-        dry_run(&fleet, &options.goal, output)
+        dry_run(&fleet, &options.goal, args, output)
     } else {
         carry_out(&mut fleet, &options, args.yes, output)
     })
 }
 
-fn dry_run(fleet: &Fleet<'_>, goal: &Goal, output: &mut Output) -> Exit {
+fn dry_run(fleet: &Fleet<'_>, goal: &Goal, args: &RunArgs, output: &mut Output) -> Exit {
     let steps = plan(&fleet.groups, goal);
     // With the wrong program on a host, the plan is wrong too.
     if let Err(error) = fleet.preflight(&steps) {
         return fail(&error, output);
     }
-    output.print(report::plan::human("Plan", &steps, output.human_options()));
     let starts_servers =
         |group: &str| steps.iter().any(|step| step.group == group && step.operation == Operation::Start);
     let unhealthy = fleet.first_unhealthy().filter(|(group, _)| !starts_servers(group));
     if let Some((group, reason)) = &unhealthy {
         output.eprint(format!("warning: `{group}` is not healthy: {reason}\n"));
     }
-    if steps.is_empty() {
-        output.print("nothing to do\n");
-        return if unhealthy.is_some() { Exit::Findings } else { Exit::Clean };
+    output.print(match args.format {
+        PlainFormat::Json => report::plan::document(&steps),
+        PlainFormat::Human if steps.is_empty() => "nothing to do\n".to_owned(),
+        PlainFormat::Human => {
+            let plan = report::plan::human("Plan", &steps, output.human_options());
+            format!("{plan}{}; nothing was changed\n", pluralize(steps.len(), "step"))
+        }
+    });
+    match unhealthy {
+        // The plan may be incomplete.
+        Some(_) => Exit::Findings,
+        None if steps.is_empty() => Exit::Clean,
+        None => args.exit.adjust(Exit::Findings),
     }
-    output.print(format!("{}; nothing was changed\n", pluralize(steps.len(), "step")));
-    Exit::Findings
 }
 
 fn carry_out(fleet: &mut Fleet<'_>, options: &Options, yes: bool, output: &mut Output) -> Exit {

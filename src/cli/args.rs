@@ -1,27 +1,31 @@
 //! The list of commands, and the arguments that several of them share.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Args, ColorChoice, Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand};
 
-use crate::files::{AccessPolicy, FileError, reject_checkout_symlinks};
+use super::exit::Exit;
+use crate::files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use crate::live::Address;
 use crate::pipeline::Compiled;
 use crate::pipeline::clock::today;
 use crate::pipeline::input::Input;
 use crate::servers::value::parse_duration;
 
-/// Checks one TOML spec of your Redis, Valkey, Sentinel and memcached servers, and renders every file
-/// that they need.
-///
-/// Exit codes: 0 clean, 1 findings, 2 wrong usage or an unreadable spec, 3 something could not be
-/// checked.
+/// The spec of every command that is given none.
+pub(super) const DEFAULT_SPEC: &str = "cachewright.toml";
+
+/// Check, deploy and watch Redis, Valkey and memcached servers, from one TOML spec.
 #[derive(Debug, Parser)]
 #[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 100)]
-pub(crate) struct Cli {
+#[command(after_help = "The default spec is cachewright.toml. `cachewright COMMAND --help` has examples.\n\
+    Exit codes: 0 clean, 1 findings, 2 wrong usage or unreadable input, 3 not everything was checked.")]
+pub(super) struct Cli {
     /// When to use colour
-    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    #[arg(long, global = true, value_name = "WHEN", default_value = "auto", help_heading = None, display_order = 900)]
     pub(super) color: ColorChoice,
 
     #[command(subcommand)]
@@ -30,11 +34,11 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CliCommand {
-    /// Check a repository, specs or configuration files: will every server start, and do the settings make sense?
+    /// Find mistakes in a repository, a spec or a configuration file
     Check(super::check::CheckArgs),
-    /// Write a spec for servers that exist already, from their configuration files
+    /// Write the spec of existing servers
     Import(super::import::ImportArgs),
-    /// Render the files of every node
+    /// Write the files of every node, for review or for another tool
     Render(super::render::RenderArgs),
     /// Make the hosts and servers match the spec, without losing a write
     ///
@@ -45,18 +49,21 @@ pub(super) enum CliCommand {
     ///
     /// Exit codes: as for `apply`.
     Failover(Box<super::apply::FailoverArgs>),
-    /// Run all servers of the spec on this machine, on loopback, with throw-away secrets
+    /// Run all servers of the spec on this machine
+    ///
+    /// They listen on loopback and get throw-away secrets. Large memory limits are scaled down. This needs the servers'
+    /// binaries, but neither root nor ssh. If they already run, it applies the spec and accepts all risks.
     Up(super::up::LocalArgs),
     /// Stop the servers of `up`, and delete their data
     Down(super::up::LocalArgs),
     /// Compare running servers with the spec
     ///
-    /// Changes nothing: docs/drift.md lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage,
+    /// Changes nothing: `cachewright explain drift` lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage,
     /// 3 something could not be checked (takes precedence over 1).
     Drift(Box<super::drift::DriftArgs>),
-    /// Show whether running servers are healthy, what should change, and what more memory would buy
+    /// Show whether running servers are healthy, and what should change
     ///
-    /// Changes nothing: docs/analyze.md lists the commands that it sends. Exit codes: 0 nothing is wrong, 1 something is
+    /// Changes nothing: `cachewright explain analyze` lists the commands that it sends. Exit codes: 0 nothing is wrong, 1 something is
     /// wrong now, 2 wrong usage, 3 something could not be checked (takes precedence over 1).
     Analyze(Box<super::analyze::AnalyzeArgs>),
     /// Draw the topology, as Mermaid or SVG
@@ -71,29 +78,82 @@ pub(super) enum CliCommand {
     Upgrade(super::upgrade::UpgradeArgs),
     /// Show where a node's setting comes from
     Why(super::why::WhyArgs),
-    /// Explain a rule, or an error of a server such as OOM
+    /// Explain a rule, an error or log line, or a topic
     Explain(super::explain::ExplainArgs),
-    /// Look up directives and options of the servers
+    /// Describe a setting or command, version by version
     Catalog(super::catalog::CatalogArgs),
     /// Learn the settings and commands of a server that cachewright does not know
     ///
     /// Starts the binary on loopback in a temporary directory, and stops it afterwards. From a running server it only
     /// reads, so it does not learn which values a new setting accepts.
     Learn(super::learn::LearnArgs),
-    /// Show on which hosts the nodes of clusters are, or pin them there
+    /// Show the hosts of cluster nodes, or pin them there
     Place(super::place::PlaceArgs),
-    /// Print a commented starter spec
+    /// Write a commented starter spec
     Init(super::init::InitArgs),
-    /// Propose a keyspace for a use case, such as a leaderboard or a rate limit
+    /// Propose a keyspace for a use case, such as a leaderboard
     Design(super::design::DesignArgs),
     /// Serve coding assistants over the Model Context Protocol, on standard input and output
     Mcp(Box<super::mcp::McpArgs>),
-    /// Print the JSON Schema of specs, for editors: see docs/editor.md
+    /// Print the JSON Schema of specs, for editors: see `cachewright explain editor`
     Schema(super::schema::SchemaArgs),
     /// Print a script that completes arguments in a shell
     Completions(super::completions::CompletionsArgs),
     /// Print the manual page, or write one for every command
     Man(super::man::ManArgs),
+}
+
+/// The whole command line, with its help.
+pub(super) fn command() -> Command {
+    super::help::add_to(Cli::command())
+}
+
+/// Inserts [`DEFAULT_SPEC`] if something else is in the place of the spec, as in `cachewright drift sessions`.
+pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
+    let is_file = |path: &PathBuf| {
+        let has_extension =
+            path.extension().is_some_and(|extension| extension == "toml" || extension == "json");
+        is_stdin(path) || has_extension || (path.exists() && !path.is_dir())
+    };
+    let matches = Cli::command().ignore_errors(true).try_get_matches_from(&args).unwrap_or_default();
+    if let Some((name, matches)) = matches.subcommand()
+        && matches.try_get_one("spec").is_ok_and(|spec| spec.is_some_and(|spec| !is_file(spec)))
+        && let Some(index) = args.iter().skip(1).position(|arg| arg == name)
+    {
+        args.insert(index + 2, DEFAULT_SPEC.into());
+    }
+    args
+}
+
+/// Whether the command falls back on [`DEFAULT_SPEC`], and that does not exist.
+pub(super) fn lacks_spec(matches: &clap::ArgMatches) -> bool {
+    matches.subcommand().is_some_and(|(_, matches)| {
+        let source = |id| matches.try_contains_id(id).ok().and_then(|_| matches.value_source(id));
+        let is_default = ["spec", "new"].into_iter().any(|id| source(id) == Some(ValueSource::DefaultValue));
+        is_default && source("url").is_none() && !Path::new(DEFAULT_SPEC).exists()
+    })
+}
+
+/// For the commands that exit with 1 if they find something.
+#[derive(Debug, Default, Args)]
+pub(super) struct ExitArgs {
+    /// Exit with 0 even if something is found, for jobs that only report. It still fails if it cannot do its job
+    #[arg(long)]
+    pub(super) exit_zero: bool,
+}
+
+impl ExitArgs {
+    pub(super) fn adjust(&self, exit: Exit) -> Exit {
+        if self.exit_zero && exit == Exit::Findings { Exit::Clean } else { exit }
+    }
+}
+
+/// For the commands whose output has no findings.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum PlainFormat {
+    #[default]
+    Human,
+    Json,
 }
 
 /// What specs may read.
@@ -169,7 +229,7 @@ pub(super) struct TlsArgs {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connections")]
 pub(super) struct ConnectionArgs {
-    /// Log in as this user, with the password in `REDISCLI_AUTH` or the one that the spec declares for it
+    /// Log in as this user, with the password in `REDISCLI_AUTH`, or else the one in the spec. Default: the spec's login
     #[arg(long, value_name = "USER")]
     pub(super) user: Option<String>,
 

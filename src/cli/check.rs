@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::FileAccessArgs;
+use super::args::{ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
@@ -45,10 +45,6 @@ pub(super) struct CheckArgs {
     #[arg(long)]
     fix: bool,
 
-    /// List all rules with their groups and levels, and check nothing
-    #[arg(long, conflicts_with_all = ["paths", "deny", "format", "fix"])]
-    list_rules: bool,
-
     /// How to print findings
     #[arg(long, value_name = "FORMAT", default_value = "human")]
     format: CheckFormat,
@@ -56,6 +52,9 @@ pub(super) struct CheckArgs {
     /// Also exit with 1 if there are only warnings
     #[arg(long, value_name = "WHAT", value_parser = ["warnings"])]
     deny: Option<String>,
+
+    #[command(flatten)]
+    exit: ExitArgs,
 
     #[command(flatten)]
     file_access: FileAccessArgs,
@@ -66,7 +65,7 @@ pub(super) struct CheckArgs {
 pub(super) enum CheckFormat {
     /// For people
     Human,
-    /// For programs: see docs/json.md
+    /// For programs: see `cachewright explain json`
     Json,
     /// JUnit XML: a spec is a suite and a finding a case
     Junit,
@@ -77,11 +76,6 @@ pub(super) enum CheckFormat {
 }
 
 pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
-    if args.list_rules {
-        let text = crate::report::rules::rule_table().render(output.terminal_width());
-        output.print(text);
-        return Exit::Clean;
-    }
     if args.fix && args.paths.iter().any(|path| is_stdin(path)) {
         return output.usage_error("`--fix` cannot change standard input: pass the path of the file");
     }
@@ -109,13 +103,13 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     }
     let errors = run.errors.iter().map(|error| output.usage_error(error));
     let results = run.results().map(|(_, compiled)| exit_code(compiled, args.deny.is_some()));
-    errors.chain(results).fold(Exit::Clean, Exit::most_severe)
+    args.exit.adjust(errors.chain(results).fold(Exit::Clean, Exit::most_severe))
 }
 
 fn parse_rule(name: &str) -> Result<&'static Rule, String> {
     Rule::from_name(name).ok_or_else(|| match closest_match(name, Rule::offline().map(|rule| rule.name)) {
         Some(similar) => format!("there is no such rule; did you mean `{similar}`?"),
-        None => "there is no such rule; `cachewright check --list-rules` lists them".to_owned(),
+        None => "there is no such rule; `cachewright explain` lists them".to_owned(),
     })
 }
 

@@ -1,11 +1,22 @@
 //! Detects passwords in arguments before they are parsed, because error messages quote arguments.
 
+use std::ffi::OsString;
 use std::path::Path;
 
 pub(super) const PASSWORD_IN_URL: &str = "other users of this machine can see a password in a URL: put it into REDISCLI_AUTH, and the user into `--user`";
 
+pub(super) fn any_has_password(arguments: &[OsString]) -> bool {
+    arguments.windows(2).any(|pair| {
+        let argument = pair[1].to_string_lossy();
+        // The value of `--url` is an address even without a scheme or port.
+        let url = if pair[0] == "--url" { Some(&*argument) } else { argument.strip_prefix("--url=") };
+        has_password(&argument)
+            || url.is_some_and(|url| !url.contains("://") && has_password(&format!("redis://{url}")))
+    })
+}
+
 /// Whether an argument is a URL or address with a password.
-pub(super) fn has_password(argument: &str) -> bool {
+fn has_password(argument: &str) -> bool {
     let option_value = argument.strip_prefix("--").and_then(|option| option.split_once('='));
     let argument = option_value.map_or(argument, |(_, value)| value);
     let after_scheme =

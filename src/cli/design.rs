@@ -1,5 +1,6 @@
 //! `cachewright design`.
 
+use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::report::design;
@@ -21,9 +22,9 @@ pub(super) struct DesignArgs {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     value_size: Option<u64>,
 
-    /// The deployment that stores them
-    #[arg(long, value_name = "NAME", default_value = "main")]
-    deployment: String,
+    /// The deployment that stores them. Default: the first one in cachewright.toml
+    #[arg(long, value_name = "NAME")]
+    deployment: Option<String>,
 }
 
 fn parse_count(text: &str) -> Result<u64, &'static str> {
@@ -34,9 +35,24 @@ fn parse_count(text: &str) -> Result<u64, &'static str> {
         .ok_or("write a whole number above 0, such as 5000, 50k or 2M")
 }
 
+fn first_deployment() -> Option<String> {
+    let model = FileAccessArgs::default().compile_spec(DEFAULT_SPEC.as_ref()).model?;
+    let memcached = model.memcached.iter().map(|deployment| &deployment.name);
+    model
+        .deployments
+        .iter()
+        .map(|deployment| &deployment.name)
+        .chain(memcached)
+        .next()
+        .map(|name| name.value.clone())
+}
+
 pub(super) fn run(args: &DesignArgs, output: &mut Output) -> Exit {
     let text = match &args.use_case {
-        Some(use_case) => design::proposal(use_case, &args.deployment, args.entries, args.value_size),
+        Some(use_case) => {
+            let deployment = args.deployment.clone().or_else(first_deployment);
+            design::proposal(use_case, deployment.as_deref().unwrap_or("main"), args.entries, args.value_size)
+        }
         None => design::list(),
     };
     match text {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::FileAccessArgs;
+use super::args::{DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::change::{Diff, ImportedSide, diff};
@@ -16,11 +16,11 @@ use crate::{plan, report};
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
     /// What the servers run on: a spec, redis.conf, Compose file or manifest, also in a git revision (`main:shop.toml`)
-    #[arg(value_name = "OLD")]
+    #[arg(value_name = "OLD", default_value = "HEAD:./cachewright.toml")]
     old: PathBuf,
 
     /// The edited file; `-` reads standard input
-    #[arg(value_name = "NEW")]
+    #[arg(value_name = "NEW", default_value = DEFAULT_SPEC)]
     new: PathBuf,
 
     /// The version of servers whose files do not state it, such as 7.2 or valkey-8.1
@@ -41,9 +41,8 @@ pub(super) struct ChangesArgs {
     #[arg(long, value_name = "FORMAT", default_value = "human")]
     format: DiffFormat,
 
-    /// Exit with 0 even if something changes, for jobs that only comment
-    #[arg(long)]
-    exit_zero: bool,
+    #[command(flatten)]
+    exit: ExitArgs,
 }
 
 pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
@@ -123,10 +122,10 @@ fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output
     }
     if report.diff.summary().partly_compared > 0 {
         Exit::Unchecked
-    } else if report.diff.is_empty() || args.exit_zero {
+    } else if report.diff.is_empty() {
         Exit::Clean
     } else {
-        Exit::Findings
+        args.exit.adjust(Exit::Findings)
     }
 }
 

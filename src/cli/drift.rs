@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use self::baseline::Abort;
-use super::args::{ConnectionArgs, FileAccessArgs};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
@@ -24,7 +24,7 @@ use crate::report::drift::{AppliedBaseline, DriftReport, HumanOptions, LiveForma
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
     /// The spec; `-` reads standard input
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// What to check: a deployment (`sessions`), a node (`sessions/cache-a1`) or a host (`@cache-a1`). Default:
@@ -63,6 +63,9 @@ pub(super) struct DriftArgs {
     local: bool,
 
     #[command(flatten)]
+    exit: ExitArgs,
+
+    #[command(flatten)]
     file_access: FileAccessArgs,
 
     #[command(flatten)]
@@ -71,7 +74,7 @@ pub(super) struct DriftArgs {
 
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
     match LoadedSpec::for_reading(&args.spec, &args.file_access, args.local, output) {
-        Ok(spec) => run_with_spec(args, &spec, output),
+        Ok(spec) => spec.suggest_local(run_with_spec(args, &spec, output), output),
         Err(exit) => exit,
     }
 }
@@ -132,7 +135,7 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
         _ => output.print(text),
     }
     output.eprint(report::drift::warnings(&report));
-    Ok(exit_code_for_totals(&totals))
+    Ok(args.exit.adjust(exit_code_for_totals(&totals)))
 }
 
 fn exit_code_for_totals(totals: &DriftTotals) -> Exit {

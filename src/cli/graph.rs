@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::analyze::selected_endpoints;
-use super::args::{ConnectionArgs, FileAccessArgs};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::LoadedSpec;
@@ -16,7 +16,7 @@ use crate::report::graph::{GraphFormat, draw};
 #[derive(Debug, clap::Args)]
 pub(super) struct GraphArgs {
     /// The spec; `-` reads standard input
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// What to print

@@ -6,6 +6,7 @@ use super::args::{FileAccessArgs, TlsArgs};
 use super::drift::access::{password_from_env, read_tls_settings};
 use super::exit::Exit;
 use super::output::Output;
+use super::url::ServerUrl;
 use crate::diagnostic::pluralize;
 use crate::files::{check_can_create, write_atomic, write_secrets};
 use crate::import::Stack;
@@ -18,35 +19,11 @@ use crate::report::table::TextTable;
 use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
-#[allow(clippy::struct_excessive_bools, reason = "flags of a command")]
 pub(super) struct ImportArgs {
     /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), manifests of Kubernetes or compose files;
     /// `-` reads standard input
-    #[arg(required_unless_present = "live", value_name = "FILE")]
+    #[arg(required_unless_present = "url", value_name = "FILE")]
     files: Vec<PathBuf>,
-
-    /// Read a running server: HOST:PORT, or memcached://HOST:PORT. Can be repeated
-    #[arg(long, value_name = "ADDRESS")]
-    live: Vec<Address>,
-
-    /// Also read the replicas, cluster nodes and sentinels that the servers report
-    #[arg(long, requires = "live")]
-    follow: bool,
-
-    /// Log in to running servers as this user. The password is in `REDISCLI_AUTH`
-    #[arg(long, value_name = "USER", requires = "live")]
-    user: Option<String>,
-
-    /// Confirm that no memcached was started with -N: before 1.6.40, reading its settings would crash it
-    #[arg(long, requires = "live")]
-    without_napi_ids: bool,
-
-    /// Connect to running servers with TLS
-    #[arg(long = "tls", requires = "live")]
-    with_tls: bool,
-
-    #[command(flatten)]
-    tls: TlsArgs,
 
     /// Write to this file, which must not exist, instead of standard output
     #[arg(short, long = "out", value_name = "FILE")]
@@ -66,6 +43,25 @@ pub(super) struct ImportArgs {
 
     #[command(flatten)]
     file_access: FileAccessArgs,
+
+    /// Read a running server: `redis://HOST:PORT`, `rediss://` for TLS, or `memcached://`. Can be repeated
+    #[arg(long, value_name = "URL", help_heading = "Connections")]
+    url: Vec<ServerUrl>,
+
+    /// Also read the replicas, cluster nodes and sentinels that the servers report
+    #[arg(long, requires = "url", help_heading = "Connections")]
+    follow: bool,
+
+    /// Log in as this user, with the password in `REDISCLI_AUTH`
+    #[arg(long, value_name = "USER", requires = "url", help_heading = "Connections")]
+    user: Option<String>,
+
+    /// Confirm that no memcached was started with -N: before 1.6.40, reading its settings would crash it
+    #[arg(long, requires = "url", help_heading = "Connections")]
+    without_napi_ids: bool,
+
+    #[command(flatten)]
+    tls: TlsArgs,
 }
 
 pub(super) fn run(args: &ImportArgs, output: &mut Output) -> Exit {
@@ -77,7 +73,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         check_can_create(path)?;
     }
     let mut stack = read_stack(&args.files, args.file_access.policy())?;
-    let exit = if args.live.is_empty() { Exit::Clean } else { read_live(args, &mut stack, output)? };
+    let exit = if args.url.is_empty() { Exit::Clean } else { read_live(args, &mut stack, output)? };
     if stack.servers.is_empty() {
         return Err("no server could be read".to_owned());
     }
@@ -122,11 +118,15 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
 }
 
 fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> Result<Exit, String> {
+    let addresses: Vec<Address> = args.url.iter().map(|url| url.address.clone()).collect();
+    // One login and one kind of connection serve all servers, also those that they report.
+    let user = args.url.iter().find_map(|url| url.user.clone()).or(args.user.clone());
+    let has_tls = args.url.iter().any(|url| url.has_tls);
     let live = LiveImport {
-        addresses: &args.live,
+        addresses: &addresses,
         follow_peers: args.follow,
-        login: password_from_env().map(|password| Credentials { user: args.user.clone(), password }),
-        tls: if args.with_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
+        login: password_from_env().map(|password| Credentials { user, password }),
+        tls: if has_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
         without_napi_ids: args.without_napi_ids,
     };
     let summary = live.read_into(stack);
@@ -136,7 +136,7 @@ fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> Resul
     output.eprint(format!("read {}\n", pluralize(summary.servers_read, "running server")));
     if !summary.skipped_peers.is_empty() {
         let skipped: Vec<String> = summary.skipped_peers.iter().map(ToString::to_string).collect();
-        let help = if args.follow { "add them with --live" } else { "add --follow to include them" };
+        let help = if args.follow { "add them with --url" } else { "add --follow to include them" };
         output.eprint(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
     }
     Ok(if summary.failures.is_empty() { Exit::Clean } else { Exit::Unchecked })

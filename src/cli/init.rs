@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use super::args::DEFAULT_SPEC;
 use super::exit::Exit;
 use super::output::Output;
 use crate::files::{check_can_create, write_atomic};
+use crate::spec::is_name;
 
 impl TopologyArg {
     fn starter_spec(self) -> &'static str {
@@ -24,9 +26,9 @@ pub(super) struct InitArgs {
     #[arg(value_name = "TOPOLOGY", default_value = "standalone")]
     topology: TopologyArg,
 
-    /// Write to this file, which must not exist, instead of standard output
-    #[arg(short, long = "out", value_name = "FILE")]
-    out: Option<PathBuf>,
+    /// The file to write, which must not exist; `-` prints the spec
+    #[arg(short, long = "out", value_name = "FILE", default_value = DEFAULT_SPEC)]
+    out: PathBuf,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -38,15 +40,23 @@ pub(super) enum TopologyArg {
     Memcached,
 }
 
+/// The name of the current directory, if a spec can have it. `up` tells specs apart by their names.
+fn name() -> String {
+    let dir = std::env::current_dir().unwrap_or_default();
+    let name = dir.file_name().and_then(|name| name.to_str()).filter(|name| is_name(name));
+    name.unwrap_or("starter").to_owned()
+}
+
 pub(super) fn run(args: &InitArgs, output: &mut Output) -> Exit {
-    let text = args.topology.starter_spec();
-    let Some(path) = &args.out else {
+    let text = args.topology.starter_spec().replacen("\"starter\"", &format!("\"{}\"", name()), 1);
+    let path = &args.out;
+    if path.as_os_str() == "-" {
         output.print_verbatim(text);
         return Exit::Clean;
-    };
+    }
     match check_can_create(path).and_then(|()| write_atomic(path, text.as_bytes(), 0o644)) {
         Ok(()) => {
-            output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
+            output.eprint(format!("wrote {}; try `cachewright check`\n", path.display()));
             Exit::Clean
         }
         Err(error) => output.usage_error(&error),

@@ -1,10 +1,11 @@
 //! `cachewright learn`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::drift::access::password_from_env;
 use super::exit::Exit;
 use super::output::Output;
+use super::url::ServerUrl;
 use crate::diagnostic::pluralize;
 use crate::files::{check_can_overwrite, write_atomic};
 use crate::learn::{FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server};
@@ -14,16 +15,20 @@ use crate::servers::catalog::{FactChanges, LearnedFacts};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LearnArgs {
-    /// The server's binary (`/usr/bin/redis-server`), or the address of a running one (`127.0.0.1:6379`)
-    #[arg(value_name = "BINARY|HOST:PORT")]
-    server: String,
+    /// The server's binary, such as /usr/bin/redis-server
+    #[arg(value_name = "BINARY", required_unless_present = "url")]
+    binary: Option<PathBuf>,
+
+    /// Ask a running server instead: `redis://HOST:PORT`
+    #[arg(long, value_name = "URL", conflicts_with_all = ["binary", "arguments"])]
+    url: Option<ServerUrl>,
 
     /// Write to this file, for `facts` in a spec, instead of standard output
     #[arg(short, long = "out", value_name = "FILE")]
     out: Option<PathBuf>,
 
     /// Log in to a running server as this user, with the password in `REDISCLI_AUTH`
-    #[arg(long, value_name = "USER")]
+    #[arg(long, value_name = "USER", requires = "url")]
     user: Option<String>,
 
     /// Arguments for the binary, such as `-- --loadmodule /opt/my.so`
@@ -32,25 +37,28 @@ pub(super) struct LearnArgs {
 }
 
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
-    let learned = match args.server.parse::<Address>() {
-        Ok(address) if address.protocol == Protocol::Memcached => {
-            return output.usage_error("`learn` supports Redis and Valkey, not memcached");
+    let (name, learned) = match &args.url {
+        Some(url) if url.address.protocol == Protocol::Memcached || url.has_tls => {
+            return output.usage_error("`learn` supports Redis and Valkey without TLS");
         }
-        Ok(_) if !args.arguments.is_empty() => {
-            return output.usage_error("arguments are only for binaries, not for running servers");
+        Some(ServerUrl { address, user, .. }) => {
+            let user = user.clone().or(args.user.clone());
+            let login = password_from_env().map(|password| Credentials { user, password });
+            (address.to_string(), learn_from_server(address, login.as_ref()))
         }
-        Ok(address) => {
-            let login = password_from_env().map(|password| Credentials { user: args.user.clone(), password });
-            learn_from_server(&address, login.as_ref())
-        }
-        Err(_) => {
-            learn_from_binary(Path::new(&args.server), &args.arguments, None).map(|(learned, _)| learned)
+        None => {
+            let binary = args.binary.clone().unwrap_or_default();
+            if binary.to_string_lossy().parse::<Address>().is_ok() {
+                return output.usage_error("to ask a running server, write `--url` before its address");
+            }
+            let learned = learn_from_binary(&binary, &args.arguments, None);
+            (binary.display().to_string(), learned.map(|(learned, _)| learned))
         }
     };
     let learned = match learned {
         Ok(learned) => learned,
         Err(failure) => {
-            output.eprint(format!("error: {}: {failure}\n", args.server));
+            output.eprint(format!("error: {name}: {failure}\n"));
             return Exit::Unchecked;
         }
     };

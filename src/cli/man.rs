@@ -3,10 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clap::{Command, CommandFactory};
+use clap::Command;
 use clap_mangen::Man;
 
-use super::args::Cli;
 use super::exit::Exit;
 use super::output::Output;
 use crate::files::{check_can_overwrite, write_atomic};
@@ -33,7 +32,7 @@ pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
 
 /// The top-level clap command, after `Command::build` has filled in the full names of its subcommands.
 fn root_command() -> Command {
-    let mut command = Cli::command().disable_help_subcommand(true);
+    let mut command = super::args::command().disable_help_subcommand(true);
     command.build();
     command
 }

@@ -14,6 +14,7 @@ mod drift;
 mod exit;
 mod explain;
 mod graph;
+mod help;
 mod import;
 mod init;
 mod learn;
@@ -27,23 +28,32 @@ mod schema;
 mod spec;
 mod up;
 mod upgrade;
+mod url;
 mod why;
 
 use std::process::ExitCode;
 
-use clap::{ColorChoice, Parser};
+use clap::{ColorChoice, FromArgMatches};
 
-pub(crate) use args::Cli;
+use args::{Cli, DEFAULT_SPEC};
 use output::Output;
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
-    let parsed = Cli::try_parse();
+    let mut arguments: Vec<_> = std::env::args_os().collect();
+    let has_password = credentials::any_has_password(&arguments);
+    if std::path::Path::new(DEFAULT_SPEC).exists() {
+        arguments = args::with_default_spec(arguments);
+    }
+    let matches = args::command().try_get_matches_from(arguments);
+    let lacks_spec = matches.as_ref().is_ok_and(args::lacks_spec);
+    let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let mut output = Output::new(parsed.as_ref().map_or(ColorChoice::Auto, |cli| cli.color));
-    let has_password =
-        std::env::args_os().skip(1).any(|arg| credentials::has_password(&arg.to_string_lossy()));
     let exit = match parsed {
         _ if has_password => output.usage_error(credentials::PASSWORD_IN_URL),
+        _ if lacks_spec => output.usage_error(&format!(
+            "there is no {DEFAULT_SPEC} here: pass the path of a spec, or write one with `cachewright init`"
+        )),
         Ok(cli) => dispatch(cli.command, &mut output),
         // The message quotes arguments, which may be file names from a glob, so it needs escaping.
         Err(error) if error.use_stderr() => {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::FileAccessArgs;
+use super::args::{DEFAULT_SPEC, FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
@@ -10,7 +10,7 @@ use crate::files::{check_can_overwrite, write_atomic};
 use crate::model::Model;
 use crate::pipeline::clock::today;
 use crate::pipeline::input::Input;
-use crate::report::placement::{PINS_HEADER, pins_layer, table};
+use crate::report::placement::{PINS_MARKER, json, pins_layer, table};
 
 const NOT_WRITTEN: &str = "no pins were written: fix the errors first. If an error is about a pin, remove that pin: only \
 nodes without a pin are placed again\n";
@@ -18,12 +18,16 @@ nodes without a pin are placed again\n";
 #[derive(Debug, clap::Args)]
 pub(super) struct PlaceArgs {
     /// The spec; `-` reads standard input
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// Write pins for this placement to a layer: add it to `extends`, and commit it
-    #[arg(long, value_name = "FILE")]
-    write: Option<PathBuf>,
+    #[arg(short, long, value_name = "FILE", conflicts_with = "format")]
+    out: Option<PathBuf>,
+
+    /// How to print it
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    format: PlainFormat,
 
     #[command(flatten)]
     file_access: FileAccessArgs,
@@ -31,14 +35,13 @@ pub(super) struct PlaceArgs {
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     let input = Input::spec(&args.spec, args.file_access.policy());
-    let compiled =
-        if args.write.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
+    let compiled = if args.out.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
     output.print_diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
     }
     let Some(checked) = compiled.checked_model().filter(|_| !compiled.diagnostics.has_errors()) else {
-        if args.write.is_some() {
+        if args.out.is_some() {
             output.eprint(NOT_WRITTEN);
         }
         return Exit::Findings;
@@ -46,11 +49,13 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     if checked.clusters().next().is_none() {
         return output.usage_error("the spec has no cluster: there is nothing to place");
     }
-    match &args.write {
+    match &args.out {
         Some(path) => write_pins(&checked, path, output),
         None => {
-            let text = table(&checked).render(output.terminal_width());
-            output.print(text);
+            output.print(match args.format {
+                PlainFormat::Human => table(&checked).render(output.terminal_width()),
+                PlainFormat::Json => json(&checked),
+            });
             Exit::Clean
         }
     }
@@ -58,7 +63,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
 
 fn write_pins(model: &Model, path: &Path, output: &mut Output) -> Exit {
     let text = pins_layer(model);
-    let written = check_can_overwrite(path, |old| old.starts_with(PINS_HEADER.as_bytes()))
+    let written = check_can_overwrite(path, |old| old.starts_with(PINS_MARKER.as_bytes()))
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     if let Err(error) = written {
         return output.usage_error(&error);

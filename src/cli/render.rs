@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::FileAccessArgs;
+use super::args::{DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::change::output::file_changes;
@@ -17,7 +17,7 @@ use crate::report::{self, PrintOptions};
 #[derive(Debug, clap::Args)]
 pub(super) struct RenderArgs {
     /// The spec; `-` reads standard input
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// Print only this file, by its path in the output folder: `sessions/cache-a1/redis.conf`
@@ -37,9 +37,12 @@ pub(super) struct RenderArgs {
     layout: LayoutArg,
 
     /// Include the secrets, in files with mode 0600; otherwise `start.sh` adds them on the hosts. Users' passwords become
-    /// SHA-256 hashes without salt, which protect only long random passwords: see docs/secrets.md
+    /// SHA-256 hashes without salt, which protect only long random passwords: see `cachewright explain secrets`
     #[arg(long)]
     with_secrets: bool,
+
+    #[command(flatten)]
+    exit: ExitArgs,
 
     #[command(flatten)]
     file_access: FileAccessArgs,
@@ -82,7 +85,9 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
             Some(file) => Ok(output.print_file(&file.bytes)),
             None => Ok(output.usage_error(&report::render::unknown_file(path, &all_files()?))),
         }),
-        (None, Some(dir)) if args.check => all_files().map(|files| check(dir, &model, &files, output)),
+        (None, Some(dir)) if args.check => {
+            all_files().map(|files| args.exit.adjust(check(dir, &model, &files, output)))
+        }
         (None, Some(dir)) => all_files().map(|files| write(dir, &model, &files, output)),
         (None, None) => {
             Ok(output.usage_error("pass `-o DIR` to write all files, or the path of one file to print it"))

@@ -13,7 +13,7 @@ use crate::servers::catalog::Catalog;
 pub(super) struct SchemaArgs {
     /// Include the settings from this spec's `facts` files; `-` reads standard input
     #[arg(value_name = "SPEC")]
-    spec: Option<PathBuf>,
+    facts_of: Option<PathBuf>,
 
     /// Write to this file instead of standard output; an older one is replaced
     #[arg(short, long = "out", value_name = "FILE")]
@@ -25,7 +25,7 @@ pub(super) struct SchemaArgs {
 
 pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     let learned = match args
-        .spec
+        .facts_of
         .as_deref()
         .map(|spec| learned_catalogs(spec, &args.file_access, output))
         .transpose()

@@ -77,11 +77,12 @@ impl LoadedSpec {
         let fleet = LocalFleet::new(&self.model.name).map_err(|error| output.usage_error(&error))?;
         let spec =
             local::compile(&self.input, &self.model, &fleet).map_err(|error| output.usage_error(&error))?;
-        for note in &spec.notes {
+        let mut notes: Vec<_> = spec.notes.iter().collect();
+        notes.dedup_by_key(|note| (note.found, note.wanted));
+        for note in notes {
             let found = note.found.map(|found| found.to_string()).unwrap_or_default();
             output.eprint(format!(
-                "warning: `{}` runs on {found}, not {}: {}\n",
-                note.group,
+                "warning: {found} stands in for {}; to get that, {}\n",
                 note.wanted,
                 note.advice()
             ));
@@ -101,6 +102,15 @@ impl LoadedSpec {
             )));
         }
         self.into_local(output)
+    }
+
+    /// Mentions `--local` if the real servers were out of reach, and those of `up` are running.
+    pub(super) fn suggest_local(&self, exit: Exit, output: &mut Output) -> Exit {
+        let runs_here = || LocalFleet::new(&self.model.name).is_ok_and(|fleet| fleet.exists());
+        if exit == Exit::Unchecked && self.local.is_none() && runs_here() {
+            output.eprint("note: for the servers that `cachewright up` has started, add `--local`\n");
+        }
+        exit
     }
 
     pub(super) fn secrets(&self) -> Result<LocalSecrets, String> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 use super::apply::{self, RunArgs};
-use super::args::{ConnectionArgs, FileAccessArgs};
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::{LoadedSpec, Strictness};
@@ -21,7 +21,7 @@ const WAIT: Duration = Duration::from_mins(1);
 #[derive(Debug, clap::Args)]
 pub(super) struct LocalArgs {
     /// The spec
-    #[arg(value_name = "SPEC")]
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     #[command(flatten)]
@@ -36,6 +36,8 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
     };
     let run = RunArgs {
         dry_run: false,
+        format: PlainFormat::Human,
+        exit: ExitArgs::default(),
         yes: true,
         // Nothing here is worth keeping.
         allow: Risk::value_variants().to_vec(),
@@ -48,7 +50,8 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
     };
     let exit = apply::run(&spec, &[], &run, &|_| Ok(Goal::Everything), output);
     if let (Exit::Clean, Some(fleet)) = (exit, &spec.local) {
-        output.print(report::local::how_to_connect(&spec.model, fleet, &args.spec));
+        let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
+        output.print(report::local::how_to_connect(&spec.model, fleet, path));
     }
     exit
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::FileAccessArgs;
+use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::diff::{ChangesArgs, print_comparison, print_diff, print_error};
 use super::exit::Exit;
 use super::output::Output;
@@ -16,7 +16,7 @@ use crate::servers::catalog::{Engine, Release, VersionRange};
 #[derive(Debug, clap::Args)]
 pub(super) struct UpgradeArgs {
     /// A spec, redis.conf, Compose file or manifest; `-` reads standard input
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", default_value = DEFAULT_SPEC)]
     spec: PathBuf,
 
     /// The deployments or servers to upgrade (`sessions`, `sentinels-main`). Default: all that have such a version

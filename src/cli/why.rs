@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::FileAccessArgs;
+use super::args::{FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::Redaction;
@@ -12,8 +12,9 @@ use crate::report::why::{WhyReport, node_error, setting_error};
 use crate::report::{self, PrintOptions};
 
 #[derive(Debug, clap::Args)]
+#[command(override_usage = "cachewright why [OPTIONS] [SPEC] <NODE> [DIRECTIVE]")]
 pub(super) struct WhyArgs {
-    /// The spec; `-` reads standard input
+    /// The spec; `-` reads standard input. Default: cachewright.toml
     #[arg(value_name = "SPEC")]
     spec: PathBuf,
 
@@ -24,6 +25,10 @@ pub(super) struct WhyArgs {
     /// The directive or option. Default: everything that is set for the node
     #[arg(value_name = "DIRECTIVE")]
     directive: Option<String>,
+
+    /// How to print it
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    format: PlainFormat,
 
     #[command(flatten)]
     file_access: FileAccessArgs,
@@ -62,5 +67,9 @@ fn explain(
         Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
         None => explainer.all(),
     };
-    Ok(WhyReport { node, sources: &compiled.sources, redaction }.render(&explanations))
+    let report = WhyReport { node, sources: &compiled.sources, redaction };
+    Ok(match args.format {
+        PlainFormat::Human => report.render(&explanations),
+        PlainFormat::Json => report.json(&explanations),
+    })
 }

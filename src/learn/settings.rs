@@ -99,7 +99,7 @@ impl SettingsLearner<'_> {
 
     /// All directive names and aliases, across all versions.
     fn all_names_and_aliases(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
-        directives(self.target).iter().flat_map(names_and_aliases).collect()
+        directives(self.target).iter().copied().flat_map(names_and_aliases).collect()
     }
 
     /// Returns the changes that follow from the names alone, and the settings whose values can be probed.
@@ -109,7 +109,7 @@ impl SettingsLearner<'_> {
         rejects_unknown_names: bool,
     ) -> (FactChanges, Vec<ProbedSetting>) {
         let (mut changes, mut settings) = (FactChanges::new(), Vec::new());
-        for directive in directives(self.target) {
+        for &directive in directives(self.target) {
             let Some(facts) = directive.at(self.target.versions.first) else {
                 for name in names_and_aliases(directive).into_keys() {
                     if directive.backported {

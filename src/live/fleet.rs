@@ -88,11 +88,21 @@ pub struct FleetAccess<'a> {
 /// A login from the command line. If the password is missing, it is looked up in the spec.
 #[derive(Debug, Clone)]
 pub struct LoginOverride {
-    /// `None` for the default user.
+    /// `None` for the user that the spec names.
     pub user: Option<String>,
     pub password: Option<Sensitive<Vec<u8>>>,
     /// Whether to send the password to sentinels too. They usually have a different one.
     pub for_sentinels: bool,
+}
+
+impl LoginOverride {
+    pub(crate) fn password_for(&self, node: &AnyNode<'_>) -> Option<&Sensitive<Vec<u8>>> {
+        self.password.as_ref().filter(|_| self.for_sentinels || !matches!(node, AnyNode::Sentinel(..)))
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.user.is_some() && self.password.is_some()
+    }
 }
 
 /// Returns the nodes' states in input order. Calls `on_done` as each node finishes.

@@ -1,6 +1,6 @@
 //! Chooses each node's login: from the command line, or else from the spec.
 
-use super::fleet::FleetAccess;
+use super::fleet::{FleetAccess, LoginOverride};
 use super::query::Credentials;
 use crate::model::{self, AnyNode, Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
 use crate::servers::catalog::sentinel::behaviour;
@@ -53,19 +53,33 @@ impl LoginSource {
 }
 
 /// Chooses at most one login. Retrying with another would reveal a password that is not meant for this server.
+///
+/// Shells often export `REDISCLI_AUTH` for one server or another. So it only counts for a user that the command line names,
+/// or if the spec's password for the default user is not at hand.
 pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<LoginSource> {
-    match node {
-        AnyNode::Server(deployment, node) => Some(server_login(deployment, node, access)),
-        AnyNode::Sentinel(sentinel_set, node) => sentinel_login(sentinel_set, node, access),
-        AnyNode::Memcached(..) => None,
-    }
+    let (login, users) = match node {
+        AnyNode::Server(deployment, node) => (server_login(deployment, node, access), &deployment.users),
+        AnyNode::Sentinel(set, node) => (sentinel_login(set, node, access)?, &set.users),
+        AnyNode::Memcached(..) => return None,
+    };
+    let lacks_password = match login.password {
+        PasswordSource::Missing(_) => true,
+        // The spec may have only its hash.
+        PasswordSource::Undeclared => {
+            users.iter().any(|user| user.name.value == DEFAULT_USER && !user.passwords.is_empty())
+        }
+        PasswordSource::Override | PasswordSource::Spec(_) => false,
+    };
+    let has_override = access.login.as_ref().is_some_and(|login| login.password_for(node).is_some());
+    let uses_override = has_override && lacks_password && login.user.is_none();
+    Some(if uses_override { LoginSource { user: None, password: PasswordSource::Override } } else { login })
 }
 
 /// Uses the credentials from the command line, else the spec's `observer` user, else the default user.
 fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) -> LoginSource {
     let from_cli = access.login.as_ref();
     let user = from_cli.and_then(|from_cli| from_cli.user.clone());
-    if from_cli.is_some_and(|from_cli| from_cli.password.is_some()) {
+    if from_cli.is_some_and(LoginOverride::is_complete) {
         return LoginSource { user, password: PasswordSource::Override };
     }
     let admin = deployment.admin().filter(|_| access.as_admin).map(|admin| admin.name.value.clone());
@@ -87,8 +101,7 @@ fn sentinel_login(
     access: &FleetAccess<'_>,
 ) -> Option<LoginSource> {
     let from_cli = access.login.as_ref();
-    if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.password.is_some())
-    {
+    if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.is_complete()) {
         // Sentinels of 6.0 have a password, but no users.
         let target = &sentinel_set.target;
         let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);

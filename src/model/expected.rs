@@ -85,7 +85,7 @@ pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
         let mut facts = directive.revisions_in(target.versions);
         facts.find(|facts| facts.shown == ConfigGetVisibility::ByExactName).map(|facts| facts.name)
     };
-    directives(target).iter().filter_map(hidden).collect()
+    directives(target).iter().copied().filter_map(hidden).collect()
 }
 
 /// Whether `CONFIG GET` can return the directive on this build.
@@ -125,13 +125,13 @@ impl StartedServer {
     /// The rows of all directives with these settings.
     fn rows<'d>(self, settings: impl Iterator<Item = &'d Setting>) -> impl Iterator<Item = ConfigRow<'d>> {
         let directives = directives(self.target);
-        let mut by_index: Vec<Option<&Setting>> = vec![None; directives.len()];
+        let mut by_index: Vec<Option<&Setting>> = vec![None; self.target.catalog.directive_capacity()];
         for setting in settings {
             if let Some(directive) = setting.directive {
-                by_index[usize::from(directive.index)] = Some(setting);
+                by_index[directive.index] = Some(setting);
             }
         }
-        directives.iter().zip(by_index).filter_map(move |(directive, setting)| self.row(directive, setting))
+        directives.iter().filter_map(move |directive| self.row(directive, by_index[directive.index]))
     }
 
     fn row<'d>(&self, directive: &'static Directive, setting: Option<&'d Setting>) -> Option<ConfigRow<'d>> {
@@ -214,7 +214,12 @@ mod tests {
                         && matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias)
                 };
                 names.extend(
-                    directives(engine).iter().filter_map(facts).filter(|(_, f)| unknown(f)).map(|(n, _)| n),
+                    directives(engine)
+                        .iter()
+                        .copied()
+                        .filter_map(facts)
+                        .filter(|(_, f)| unknown(f))
+                        .map(|(n, _)| n),
                 );
             }
         }

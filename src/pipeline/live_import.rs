@@ -1,4 +1,4 @@
-//! `import --live`: reads running servers and, on request, the peers that they report.
+//! `import --url`: reads running servers and, on request, the peers that they report.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -86,7 +86,7 @@ fn failure_help(state: &NodeState, used_login: bool) -> String {
     let NodeState::Unknown(error) = state else { return String::new() };
     let advice = match error {
         Error::NoAuth if used_login => ": set REDISCLI_AUTH",
-        Error::NoAuth => ": give its address with --live, and its password in REDISCLI_AUTH",
+        Error::NoAuth => ": give its address with --url, and its password in REDISCLI_AUTH",
         _ => "",
     };
     format!("{advice}{}", error.explain_hint())

@@ -24,6 +24,7 @@ pub(crate) fn compile(input: &Input, model: &Model, fleet: &LocalFleet) -> Resul
     if !missing.is_empty() {
         return Err(missing.join("\nerror: "));
     }
+    fleet.check_addresses(model)?;
     let mut diagnostics = Diagnostics::default();
     let mut layers: Layers = spec::load(input.name(), &input.reader, &mut diagnostics);
     fleet.rewrite(&mut layers.root, model, &binaries)?;

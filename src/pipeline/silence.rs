@@ -68,7 +68,7 @@ pub(super) fn report_unknown_rules(compiled: &mut Compiled) {
     for name in unknown {
         let help = match closest_match(&name, Rule::offline().map(|rule| rule.name)) {
             Some(similar) => format!("did you mean `{similar}`?"),
-            None => "`cachewright check --list-rules` lists the rules".to_owned(),
+            None => "`cachewright explain` lists the rules".to_owned(),
         };
         let title = format!("there is no rule `{}`", name.as_str());
         compiled.diagnostics.push(Diagnostic::new(builtin::INVALID_LINT, name.span(), title).help(help));

@@ -16,7 +16,7 @@ pub(crate) enum TargetError {
     #[error("it has no running replica that may become the primary")]
     NoReplica,
     #[error(
-        "its primary does not respond, so it cannot hand over its role: see \"If the primary is down\" in docs/apply.md"
+        "its primary does not respond, so it cannot hand over its role: see `cachewright explain apply#if-the-primary-is-down`"
     )]
     NoPrimary,
     #[error("it has no node `{0}`; its nodes are {1}")]

@@ -94,7 +94,7 @@ pub(crate) enum Blocker {
     IncompatibleData { from: Release, to: Release },
     #[error("cluster mode cannot be turned on or off: set up a new deployment, and copy the keys")]
     ClusterMode,
-    #[error("all servers must change `{0}` together: follow \"Moving to TLS\" in docs/rollout.md")]
+    #[error("all servers must change `{0}` together: follow `cachewright explain rollout#moving-to-tls`")]
     InterNodeTls(String),
     #[error(
         "the spec changes how the servers and sentinels log in to each other: apply it to all of them, without a selector"
@@ -103,7 +103,7 @@ pub(crate) enum Blocker {
     #[error("a process that systemd does not manage has its port: stop that process")]
     UnmanagedProcess,
     #[error(
-        "{0} uses the same data directory on another port: follow \"Changing addresses or ports\" in docs/rollout.md"
+        "{0} uses the same data directory on another port: follow `cachewright explain rollout#changing-addresses-or-ports`"
     )]
     SharedDataDir(String),
     #[error(

@@ -1,5 +1,6 @@
 //! The content of a file.
 
+use std::borrow::Cow;
 use std::fmt::{self, Write as _};
 use std::ops::Deref;
 
@@ -7,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 /// File content that `Debug` does not print, because it may contain secrets.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Bytes(Vec<u8>);
+pub struct Bytes(Cow<'static, [u8]>);
 
 impl Deref for Bytes {
     type Target = [u8];
@@ -25,13 +26,19 @@ impl AsRef<[u8]> for Bytes {
 
 impl From<Vec<u8>> for Bytes {
     fn from(content: Vec<u8>) -> Self {
-        Bytes(content)
+        Bytes(content.into())
     }
 }
 
 impl From<String> for Bytes {
     fn from(text: String) -> Self {
-        Bytes(text.into_bytes())
+        text.into_bytes().into()
+    }
+}
+
+impl From<&'static str> for Bytes {
+    fn from(text: &'static str) -> Self {
+        Bytes(text.as_bytes().into())
     }
 }
 

@@ -28,7 +28,6 @@ mod sentinel_conf;
 mod sentinel_lines;
 mod server_conf;
 mod start_script;
-mod start_secrets;
 mod sysconfig;
 mod sysctl;
 mod templates;

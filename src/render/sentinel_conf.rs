@@ -82,7 +82,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
         };
         secrets.extend(global.secrets);
         secrets.extend(monitor_secrets.iter().cloned());
-        start_script::emit_sentinel(renderer, location, set, sentinel, &secrets);
+        start_script::emit_sentinel(renderer, set, sentinel, &secrets);
         let node = comment_text(&sentinel.id.0);
         let data = SentinelConf {
             spec: &spec,

@@ -1,107 +1,128 @@
-//! Renders start.sh, which creates the working files of a server or sentinel and starts it.
+//! Renders start.sh, which is the same for all nodes, and the start.vars of a server or sentinel. The top of
+//! templates/start.sh describes the variables.
 
-use std::fmt::Write as _;
-
-use serde::Serialize;
+use std::collections::BTreeSet;
 
 use crate::escape::comment_text;
 use crate::model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
-use crate::servers::catalog::{Engine, directive};
+use crate::servers::catalog::directive;
+use crate::spec::SecretRef;
 
-use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot};
-use super::bootstrap::{client_binary, quote_for_assignment};
+use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot, WORLD_READABLE_MODE};
+use super::bootstrap::quote_for_assignment;
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
 use super::node_layout::{NodeLayout, logs_to_standard_stream};
 use super::renderer::{FileLocation, Renderer};
-use super::sentinel_conf;
-use super::server_conf::{RewriteQuoting, conf_file_name};
-use super::start_secrets::StartSecrets;
+use super::server_conf::RewriteQuoting;
 use super::unit::service_type;
 
-const FILE: &str = "start.sh";
+const SCRIPT: &str = include_str!("../../templates/start.sh");
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum NodeKind {
-    Sentinel,
-    /// A server without replicas. An operator may still make it a replica.
-    Alone,
-    /// A member of a replicated deployment.
-    Peer,
-    /// A server whose role is in its `cluster-config-file`, never in its configuration.
-    ClusterNode,
-}
-
-/// The context of `start.sh.j2`.
-#[derive(Debug, Clone, Serialize)]
-#[expect(clippy::struct_excessive_bools, reason = "independent switches of the template")]
-struct StartScript {
-    /// A description of the deployment or Sentinel set, for the header.
-    what: String,
-    starts: NodeKind,
-    /// Shell variable assignments, one per line.
-    facts: String,
-    /// The arms of the `case` that updates the port in a saved `replicaof` line.
-    links: String,
-    /// Whether sentinels monitor it.
-    is_watched: bool,
-    /// Whether its unit waits for a notification.
-    notifies: bool,
-    /// Whether `logfile` is a device that only exists outside of systemd.
-    logs_to_device: bool,
-    /// Whether there is an ACL file.
-    users: bool,
-    /// The secrets that rendered files leave out.
-    secrets: StartSecrets,
-}
+type Variables = Vec<(&'static str, String)>;
 
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
-    let location = FileLocation { dir: &deployment.name, node: Some(&node.id), file: FILE };
-    let script = server_script(renderer, deployment, node);
-    add(renderer, location, script, slots, &deployment.users, RewriteQuoting::for_target(&deployment.target));
+    let own = server_variables(renderer, deployment, node);
+    add(renderer, &AnyNode::Server(deployment, node), own, slots, &deployment.users);
 }
 
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit_sentinel(
     renderer: &mut Renderer<'_>,
-    location: FileLocation<'_>,
     set: &SentinelSet,
     sentinel: &Sentinel,
     slots: &[SecretSlot],
 ) {
-    let script = sentinel_script(renderer, set, sentinel);
-    add(
-        renderer,
-        FileLocation { file: FILE, ..location },
-        script,
-        slots,
-        &set.users,
-        RewriteQuoting::for_target(&set.target),
-    );
+    let own = sentinel_variables(renderer, set, sentinel);
+    add(renderer, &AnyNode::Sentinel(set, sentinel), own, slots, &set.users);
 }
 
 fn add(
     renderer: &mut Renderer<'_>,
-    location: FileLocation<'_>,
-    script: Result<StartScript, RenderErrorKind>,
+    node: &AnyNode<'_>,
+    own: Variables,
     slots: &[SecretSlot],
     users: &[User],
-    rewrite: RewriteQuoting,
 ) {
-    let text = script.and_then(|mut script| {
-        script.users = !users.is_empty();
-        script.secrets = StartSecrets::new(
-            &slots_with_user_passwords(slots, users, renderer.secret_resolver.has_source()),
-            rewrite,
-        )?;
-        renderer.templates.render("start.sh.j2", script)
-    });
-    match text {
-        Ok(text) => renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text, Vec::new()),
-        Err(error) => renderer.add_error(location, error),
+    let dir = node.group_dir();
+    let location = |file| FileLocation { dir: &dir, node: Some(node.id()), file };
+    let mut slots = slots_with_user_passwords(slots, users, renderer.secret_resolver.has_source());
+    slots.retain(|slot| !slot.filled);
+    match vars_file(renderer, node, own, &slots) {
+        Ok(text) => renderer.add(
+            location("start.vars"),
+            InstallPolicy::Replace,
+            WORLD_READABLE_MODE,
+            text,
+            Vec::new(),
+        ),
+        Err(error) => renderer.add_error(location("start.vars"), error),
     }
+    renderer.add(location("start.sh"), InstallPolicy::Replace, SCRIPT_MODE, SCRIPT, Vec::new());
+}
+
+/// `own` ends with `kind`, by which start.sh knows that the file is complete.
+fn vars_file(
+    renderer: &Renderer<'_>,
+    node: &AnyNode<'_>,
+    own: Variables,
+    slots: &[SecretSlot],
+) -> Result<String, RenderErrorKind> {
+    let (layout, config) = (NodeLayout::new(renderer.model, node), node.config());
+    let rewrite = RewriteQuoting::for_target(node.target());
+    let common = [
+        ("file", layout.conf_file.to_owned()),
+        ("server", node.service().binary.clone()),
+        ("version", node.target().versions.first.to_string()),
+        ("secrets", list(slots.iter().map(|slot| secret_row(slot, rewrite)))),
+        ("required_dirs", list(layout.required_dirs)),
+        ("required_files", list(layout.required_files)),
+        ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),
+        ("logs_to_device", flag(config.is_some_and(|config| logs_to_standard_stream(&config)))),
+    ];
+    let mut lines = vec![format!(
+        "# The variables of start.sh for {}, from the spec {}. Generated by cachewright.",
+        comment_text(&node.name()),
+        comment_text(&renderer.model.name)
+    )];
+    let names = slots.iter().filter_map(|slot| match &slot.reference {
+        SecretRef::Env(name) => Some(name.as_str()),
+        SecretRef::File(_) => None,
+    });
+    let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+    lines.extend((!names.is_empty()).then(|| format!("take_secrets {}", names.join(" "))));
+    for (name, value) in common.into_iter().chain(own) {
+        lines.push(format!("{name}={}", quote_for_assignment(&value)?));
+    }
+    Ok(lines.join("\n") + "\n")
+}
+
+/// Each entry is on a line of its own.
+fn list(entries: impl IntoIterator<Item = String>) -> String {
+    let entries = Vec::from_iter(entries);
+    if entries.len() > 1 { format!("\n{}\n", entries.join("\n")) } else { entries.concat() }
+}
+
+fn flag(is_set: bool) -> String {
+    if is_set { "yes" } else { "" }.to_owned()
+}
+
+/// Names have no spaces, so two spaces can separate the fields.
+fn secret_row(slot: &SecretSlot, rewrite: RewriteQuoting) -> String {
+    // How the server quotes a secret when it rewrites its file limits the characters that it may contain.
+    let (form, target) = match (&slot.location, rewrite) {
+        (SecretLocation::User(name), _) => ("password", name.clone()),
+        (SecretLocation::UserHash(name), _) => ("hash", name.clone()),
+        (SecretLocation::Directive(name), RewriteQuoting::UnquotedRequirepass) if name == "requirepass" => {
+            ("bare", name.clone())
+        }
+        (SecretLocation::Directive(name), RewriteQuoting::Unescaped) => ("unescaped", name.clone()),
+        (SecretLocation::Directive(name), _) => ("quoted", name.clone()),
+        (location @ SecretLocation::Sentinel(_), _) => ("bare", location.to_string()),
+    };
+    let (SecretRef::Env(source) | SecretRef::File(source)) = &slot.reference;
+    format!("{form}  {target}  {source}")
 }
 
 /// The initial primary, if the deployment has replicas.
@@ -119,7 +140,7 @@ fn replication_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &
     format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
 
-/// The addresses of the other nodes in the replication group or shard, one per line.
+/// The addresses of the other nodes in the replication group or shard.
 fn peer_addresses(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
     let members: Vec<&Node> = match &deployment.topology {
         Topology::Standalone => return String::new(),
@@ -135,7 +156,7 @@ fn peer_addresses(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node)
         }
     };
     let others = members.into_iter().filter(|member| !std::ptr::eq(*member, node));
-    others.map(|other| replication_address(renderer, deployment, other)).collect::<Vec<_>>().join("\n")
+    list(others.map(|other| replication_address(renderer, deployment, other)))
 }
 
 /// `slots`, followed by the passwords of the users.
@@ -152,104 +173,50 @@ fn slots_with_user_passwords(slots: &[SecretSlot], users: &[User], filled: bool)
     slots.iter().cloned().chain(passwords).collect()
 }
 
-/// The template context, without users and secrets.
-fn server_script(
-    renderer: &Renderer<'_>,
-    deployment: &Deployment,
-    node: &Node,
-) -> Result<StartScript, RenderErrorKind> {
-    let engine = deployment.target.engine;
-    let other = if engine == Engine::Valkey { Engine::Redis } else { Engine::Valkey };
-    let file = conf_file_name(engine);
-    let data = text_setting(deployment, node, "dir").unwrap_or_default();
-    let users = text_setting(deployment, node, "aclfile").unwrap_or_default();
-    // The address of its primary; empty for the initial primary itself.
-    let primary_address = initial_primary(deployment).map(|primary| {
-        if primary.id == node.id { String::new() } else { replication_address(renderer, deployment, primary) }
-    });
-    let peers = peer_addresses(renderer, deployment, node);
-    let starts = match (&deployment.topology, &primary_address) {
-        (Topology::Cluster { .. }, _) => NodeKind::ClusterNode,
-        (_, Some(_)) => NodeKind::Peer,
-        (_, None) => NodeKind::Alone,
+fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> Variables {
+    let (target, primary) = (&deployment.target, initial_primary(deployment));
+    let setting = |name| text_setting(deployment, node, name).unwrap_or_default();
+    let facts = |name| directive(target.engine, name)?.at(target.versions.first);
+    let kind = match (&deployment.topology, primary) {
+        (Topology::Cluster { .. }, _) => "cluster",
+        (_, None) => "standalone",
+        (Topology::Sentinel { .. }, _) => "watched",
+        _ => "replicated",
     };
-    let has_aof_dir = directive(deployment.target, "appenddirname")
-        .is_some_and(|directive| directive.at(deployment.target.versions.first).is_some());
-    let mut facts = vec![
-        ("file", file),
-        ("other_file", conf_file_name(other)),
-        ("data", data.as_str()),
-        ("aof_is_one_file", if has_aof_dir { "" } else { "yes" }),
-    ];
-    if !deployment.users.is_empty() {
-        facts.push(("users", &users));
-    }
-    facts.extend(primary_address.as_deref().map(|primary_address| ("follows", primary_address)));
-    if starts != NodeKind::Alone {
-        facts.extend([("peers", peers.as_str()), ("client_name", client_binary(engine))]);
+    let follows = primary.filter(|primary| primary.id != node.id);
+    vec![
+        ("data", setting("dir")),
+        ("users", if deployment.users.is_empty() { String::new() } else { setting("aclfile") }),
+        (
+            "follows",
+            follows.map(|primary| replication_address(renderer, deployment, primary)).unwrap_or_default(),
+        ),
+        ("peers", peer_addresses(renderer, deployment, node)),
+        ("moves", port_moves(renderer, primary.map(|_| deployment))),
         // With a configuration file, Redis 6.0 has no default save points.
-        let save =
-            directive(engine, "save").and_then(|save| save.at(deployment.target.versions.first)?.default);
-        facts.push(("default_save", save.unwrap_or_default()));
-    }
-    Ok(StartScript {
-        links: if starts == NodeKind::Peer {
-            port_change_case_arms(renderer, deployment)?
-        } else {
-            String::new()
-        },
-        is_watched: matches!(deployment.topology, Topology::Sentinel { .. }),
-        ..StartScript::new(renderer, &AnyNode::Server(deployment, node), starts, &facts)?
-    })
+        ("default_save", facts("save").and_then(|save| save.default).unwrap_or_default().to_owned()),
+        ("aof_is_one_file", flag(facts("appenddirname").is_none())),
+        ("kind", kind.to_owned()),
+    ]
 }
 
-impl StartScript {
-    /// Adds the facts that all kinds of nodes have to `facts`.
-    fn new(
-        renderer: &Renderer<'_>,
-        node: &AnyNode<'_>,
-        starts: NodeKind,
-        facts: &[(&str, &str)],
-    ) -> Result<Self, RenderErrorKind> {
-        let (layout, config) = (NodeLayout::new(renderer.model, node), node.config());
-        let kind = if starts == NodeKind::Sentinel { "sentinel" } else { "server" };
-        let for_unit = [
-            ("server", node.service().binary.as_str()),
-            ("version", &node.target().versions.first.to_string()),
-            ("required_dirs", &layout.required_dirs.join("\n")),
-            ("required_files", &Vec::from_iter(layout.required_files).join("\n")),
-        ];
-        Ok(StartScript {
-            what: format!(
-                "a {kind} of {}, of the spec {}",
-                comment_text(node.group_name()),
-                comment_text(&renderer.model.name)
-            ),
-            starts,
-            facts: assignments(&[facts, &for_unit].concat())?,
-            links: String::new(),
-            is_watched: false,
-            notifies: config.is_some_and(|config| service_type(&config) == "notify"),
-            logs_to_device: config.is_some_and(|config| logs_to_standard_stream(&config)),
-            users: false,
-            secrets: StartSecrets::default(),
-        })
-    }
+fn sentinel_variables(renderer: &Renderer<'_>, set: &SentinelSet, sentinel: &Sentinel) -> Variables {
+    let path = |name| {
+        set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
+    };
+    let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
+    vec![
+        ("data", path("dir")),
+        ("users", if set.users.is_empty() { String::new() } else { path("aclfile") }),
+        ("moves", port_moves(renderer, monitored)),
+        ("kind", "sentinel".to_owned()),
+    ]
 }
 
-/// The old and new replication port of a server, for switching between plaintext and TLS.
-struct PortChange {
-    address: String,
-    old: u16,
-    new: u16,
-}
-
-/// The possible port changes, except those whose old port is the replication port of another server.
-fn port_changes<'d>(
-    renderer: &Renderer<'_>,
-    deployments: impl Iterator<Item = &'d Deployment>,
-) -> Vec<PortChange> {
-    let (mut in_use, mut changes) = (Vec::new(), Vec::new());
+/// The address of each server with its other port and its replication port, for switching between plaintext and TLS.
+/// Leaves out those whose other port is the replication port of another server.
+fn port_moves<'d>(renderer: &Renderer<'_>, deployments: impl IntoIterator<Item = &'d Deployment>) -> String {
+    let (mut in_use, mut moves) = (Vec::new(), Vec::new());
     for deployment in deployments {
         for node in &deployment.nodes {
             let host = renderer.model.host(node.host).address.value.as_str();
@@ -258,61 +225,10 @@ fn port_changes<'d>(
             for address in std::iter::once(host).chain(announced) {
                 let (old, new) = (non_replication_port(deployment, node), deployment.replication_port(node));
                 in_use.push((address.to_owned(), new));
-                changes.extend(old.map(|old| PortChange { address: address.to_owned(), old, new }));
+                moves.extend(old.map(|old| ((address.to_owned(), old), new)));
             }
         }
     }
-    changes.retain(|change| !in_use.contains(&(change.address.clone(), change.old)));
-    changes
-}
-
-fn port_change_case_arms(
-    renderer: &Renderer<'_>,
-    deployment: &Deployment,
-) -> Result<String, RenderErrorKind> {
-    let mut arms = String::new();
-    for PortChange { address, old, new } in port_changes(renderer, std::iter::once(deployment)) {
-        let from = quote_for_assignment(&format!("replicaof {address} {old}"))?;
-        let to = quote_for_assignment(&format!("replicaof {address} {new}"))?;
-        // Writing to a String cannot fail.
-        let _ = writeln!(arms, "        {from}) role={to} ;;");
-    }
-    Ok(arms)
-}
-
-/// The template context, without users and secrets.
-fn sentinel_script(
-    renderer: &Renderer<'_>,
-    set: &SentinelSet,
-    sentinel: &Sentinel,
-) -> Result<StartScript, RenderErrorKind> {
-    let path = |name| {
-        set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
-    };
-    let (data, users) = (path("dir"), path("aclfile"));
-    let monitored = renderer.model.deployments.iter().filter(|deployment| {
-        matches!(&deployment.topology, Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value)
-    });
-    let moves = port_changes(renderer, monitored).into_iter();
-    let moves: Vec<String> =
-        moves.map(|change| format!("{} {} {}", change.address, change.old, change.new)).collect();
-    let moves = moves.join(" ");
-    let mut facts =
-        vec![("file", sentinel_conf::FILE_NAME), ("data", data.as_str()), ("moves", moves.as_str())];
-    if !set.users.is_empty() {
-        facts.push(("users", &users));
-    }
-    StartScript::new(renderer, &AnyNode::Sentinel(set, sentinel), NodeKind::Sentinel, &facts)
-}
-
-/// Shell assignments, one per line.
-fn assignments(facts: &[(&str, &str)]) -> Result<String, RenderErrorKind> {
-    let mut text = String::new();
-    for (name, value) in facts {
-        text.push_str(name);
-        text.push('=');
-        text.push_str(&quote_for_assignment(value)?);
-        text.push('\n');
-    }
-    Ok(text)
+    moves.retain(|(old, _)| !in_use.contains(old));
+    list(moves.iter().map(|((address, old), new)| format!("{address} {old} {new}")))
 }

@@ -636,12 +636,6 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         deployment.tls =
             Some(model::Tls { has_plain_port: false, replication: true, cluster_bus: true, span });
     }
-    // Covers scripts that have no secrets to add.
-    let with_secrets = render_all(
-        &checked(shop_model()),
-        &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
-    )
-    .unwrap();
     // The scripts of a deployment's nodes differ only in addresses.
     let kind = |file: &Artifact| {
         let (deployment, path) = file.path.split_once('/').unwrap();
@@ -651,13 +645,11 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         let scripts = files.into_iter().filter(is_script).map(|file| (kind(&file), file));
         scripts.collect::<std::collections::BTreeMap<_, _>>().into_values()
     };
-    let mut scripts: Vec<Artifact> = one_of_each(files(shop_model()))
-        .chain(one_of_each(files(other)))
-        .chain(one_of_each(with_secrets))
-        .collect();
+    let mut scripts: Vec<Artifact> =
+        one_of_each(files(shop_model())).chain(one_of_each(files(other))).collect();
     scripts.sort_by(|a, b| a.bytes.cmp(&b.bytes[..]));
     scripts.dedup_by(|a, b| a.bytes == b.bytes);
-    assert!(scripts.len() > 12);
+    assert!(scripts.len() > 3);
     for artifact in scripts {
         let mut child = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.tools/debian/bin/shellcheck"))
             .args(["-s", "sh", "-"])
@@ -672,19 +664,11 @@ fn shellcheck_finds_nothing_in_the_scripts() {
 }
 
 #[test]
-fn start_scripts_list_their_peers() {
+fn nodes_share_one_start_script() {
     let artifacts = files(shop_model());
-    let script = |node: &str| {
-        let path = format!("{node}/start.sh");
-        let artifact = artifacts.iter().find(|file| file.path == path).unwrap();
-        assert_eq!((artifact.mode, artifact.install), (0o755, InstallPolicy::Replace));
-        artifact.bytes.clone()
-    };
-    let has_line = |node: &str, line: &str| {
-        String::from_utf8(script(node).to_vec()).unwrap().lines().any(|other| other == line)
-    };
-    assert!(has_line("sessions/a", "follows=''") && has_line("sessions/b", "follows='10.0.1.11 6379'"));
-    assert!(has_line("sessions/a", "peers='10.0.2.11 6379") && has_line("sessions/a", "10.0.3.11 6379'"));
-    assert!(has_line("sessions/b", "peers='10.0.1.11 6379"));
-    assert!(!artifacts.iter().any(|file| file.path == "fragments/a/start.sh"));
+    let scripts: Vec<&Artifact> = artifacts.iter().filter(|file| file.path.ends_with("/start.sh")).collect();
+    assert!(
+        scripts.len() > 6 && scripts.iter().all(|file| file.bytes == scripts[0].bytes && file.mode == 0o755)
+    );
+    assert!(!scripts.iter().any(|file| file.deployment == "fragments"));
 }

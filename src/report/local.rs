@@ -9,8 +9,8 @@ use crate::model::{AnyNode, Model, Topology, User};
 use crate::render::client_binary;
 use crate::spec::SecretRef;
 
-/// `model` is the rewritten one, whose paths need no quotes.
-pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String {
+/// `model` is the rewritten one, whose paths need no quotes. `spec` is `None` for the default spec.
+pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Path>) -> String {
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
     let mut text = String::new();
     // Writing to a String cannot fail.
@@ -22,9 +22,9 @@ pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> 
     }
     let _ = write!(
         text,
-        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down {}` deletes everything.\n",
+        "\nMemory limits above 32 MB are scaled down here.\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down{}` deletes everything.\n",
         fleet.dir.display(),
-        spec.display()
+        spec.map(|path| format!(" {}", path.display())).unwrap_or_default()
     );
     text
 }

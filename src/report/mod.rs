@@ -8,6 +8,7 @@ pub(crate) mod design;
 pub mod diff;
 pub(crate) mod drift;
 mod excerpt;
+pub(crate) mod explain;
 pub(crate) mod graph;
 mod grouping;
 pub(crate) mod help;

@@ -1,14 +1,17 @@
 //! The output of `cachewright place`: a table of cluster nodes, or a spec layer that pins them.
 
+use serde_json::json;
 use toml_edit::{InlineTable, Key};
 
+use super::json::to_pretty_json;
 use super::table::TextTable;
 use crate::model::{Deployment, Host, Model, ShardMember};
 use crate::spec::PinRole;
 
-/// Marks a file as generated. `place --write` overwrites no other file.
-pub(crate) const PINS_HEADER: &str = "# Pins of cluster nodes, written by `cachewright place --write`. Commit this file and name it in the\n\
-                      # spec's `extends`: then later changes move as few nodes as they can.\n";
+/// Marks a file as generated. `place -o` overwrites no other file.
+pub(crate) const PINS_MARKER: &str = "# Pins of cluster nodes, written by `cachewright place";
+const PINS_ADVICE: &str = "`. Commit this file and name it in the\n\
+                           # spec's `extends`: then later changes move as few nodes as they can.\n";
 
 pub(crate) fn table(model: &Model) -> TextTable {
     let mut table =
@@ -29,15 +32,31 @@ pub(crate) fn table(model: &Model) -> TextTable {
     table
 }
 
+/// docs/json.md describes the fields.
+pub(crate) fn json(model: &Model) -> String {
+    let mut nodes = Vec::new();
+    for cluster in model.clusters() {
+        for ShardMember { node, shard, role, is_pinned } in cluster.cluster_members() {
+            let host = model.host(node.host);
+            nodes.push(json!({
+                "deployment": cluster.name.value, "node": node.id.0, "host": host.name.value, "zone": host.zone(),
+                "port": node.port, "shard": shard.id.0, "role": role.name(), "pinned": is_pinned,
+                "slots": shard.slots.to_string(),
+            }));
+        }
+    }
+    to_pretty_json(&json!({ "format": "cachewright.placement", "version": 1, "nodes": nodes }))
+}
+
 pub(crate) fn pins_layer(model: &Model) -> String {
     let tables: Vec<String> = model.clusters().map(|cluster| pins_table(&model.hosts, cluster)).collect();
-    format!("{PINS_HEADER}\n{}", tables.join("\n"))
+    format!("{PINS_MARKER}{PINS_ADVICE}\n{}", tables.join("\n"))
 }
 
 /// A TOML table with one pin per node.
 pub(crate) fn pins_table(hosts: &[Host], cluster: &Deployment) -> String {
     let mut members = cluster.cluster_members();
-    // Pins are read back in name order. Sorting replicas the same way keeps a second `place --write` from changing the file.
+    // Pins are read back in name order. Sorting replicas the same way keeps a second `place -o` from changing the file.
     members.sort_by_key(|member| (member.shard.id, member.role == PinRole::Replica, &member.node.id));
     let mut lines = vec![format!("[{}.{}.pins]\n", cluster.target.engine, Key::new(cluster.name.as_str()))];
     for ShardMember { node, shard, role, .. } in members {

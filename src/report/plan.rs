@@ -131,6 +131,13 @@ struct RiskJson<'a> {
     reason: &'a str,
 }
 
+/// The output of `apply --dry-run --format json`.
+pub(crate) fn document(steps: &[Step]) -> String {
+    super::json::to_pretty_json(
+        &serde_json::json!({ "format": "cachewright.plan", "version": 1, "steps": json(steps) }),
+    )
+}
+
 pub(super) fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
     fn step_json(step: &Step) -> StepJson<'_> {
         let (peer, slots) = match &step.operation {

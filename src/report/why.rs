@@ -1,5 +1,8 @@
 //! The output of `cachewright why`: each setting's value, where it was set, what it overrides, and its default.
 
+use serde_json::json;
+
+use super::json::to_pretty_json;
 use crate::diagnostic::{Redaction, Sources, Span, quoted_list};
 use crate::model::{
     AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, SettingSource,
@@ -23,12 +26,34 @@ impl WhyReport<'_> {
         self.redaction.redact_message(&paragraphs.join("\n")).into_owned()
     }
 
-    fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
-        let key = match *key {
-            ExplainedKey::Plain(name) => name.to_owned(),
-            ExplainedKey::SentinelGlobal(name) => format!("sentinel {name}"),
-            ExplainedKey::SentinelPrimary { name, master_name } => format!("sentinel {name} {master_name}"),
+    /// docs/json.md describes the fields.
+    pub(crate) fn json(&self, explanations: &[Explanation<'_>]) -> String {
+        let setting = |Explanation { key, source }: &Explanation<'_>| {
+            let value = value(source).map(|value| self.redaction.redact_message(&value).into_owned());
+            let (spans, default) = match *source {
+                SettingSource::Set { setting, default } => {
+                    let origins = std::iter::once(&setting.origin).chain(&setting.overridden);
+                    (origins.filter_map(|origin| origin.span()).collect(), default)
+                }
+                SettingSource::Unset { default } => (Vec::new(), default),
+                SettingSource::Invalid(span) => (Vec::from_iter(span), None),
+                SettingSource::ReplicaOf(_) => (Vec::new(), None),
+                SettingSource::Monitor { primary, .. } => (vec![primary.span], None),
+                SettingSource::AuthUser(user) => (vec![user.span], None),
+                SettingSource::AuthPass(secret) => (vec![secret.span], None),
+            };
+            let locations: Vec<_> =
+                spans.into_iter().map(|span| self.sources.locate(span).to_string()).collect();
+            json!({ "name": name(key), "value": value, "default": default, "locations": locations })
         };
+        let settings: Vec<_> = explanations.iter().map(setting).collect();
+        to_pretty_json(
+            &json!({ "format": "cachewright.settings", "version": 1, "node": self.node.name(), "settings": settings }),
+        )
+    }
+
+    fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
+        let key = name(key);
         let value = value(source).map(|value| format!(" = {}", quote_empty(&value))).unwrap_or_default();
         format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(source).join("\n  "))
     }
@@ -98,6 +123,14 @@ impl WhyReport<'_> {
         let source = self.sources.get(span.source);
         let line = source.line_range(source.line_column(span.start).line);
         self.redaction.redact_span(self.sources, Sources::span(span.source, line)).trim().to_owned()
+    }
+}
+
+fn name(key: &ExplainedKey<'_>) -> String {
+    match *key {
+        ExplainedKey::Plain(name) => name.to_owned(),
+        ExplainedKey::SentinelGlobal(name) => format!("sentinel {name}"),
+        ExplainedKey::SentinelPrimary { name, master_name } => format!("sentinel {name} {master_name}"),
     }
 }
 

@@ -2,6 +2,6 @@
 //! ([`text`]). Nothing here depends on specs.
 
 pub mod catalog;
-pub(crate) mod errors;
+pub mod errors;
 pub mod text;
 pub mod value;

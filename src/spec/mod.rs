@@ -28,7 +28,7 @@ pub use load::{EXTENDS, FileReader, NoFiles, load};
 pub(crate) use load::{Layers, normalize};
 pub(crate) use memory_files::MemoryFiles;
 pub use merge::UNSET;
-pub(crate) use names::{Account, NAME_PATTERN, is_env_var, is_plain_path};
+pub(crate) use names::{Account, NAME_PATTERN, is_env_var, is_name, is_plain_path};
 pub use records::*;
 pub(crate) use scalars::is_reserved_variable;
 pub use scalars::{Date, Port, SecretRef, SecretTable};

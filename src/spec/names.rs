@@ -30,7 +30,7 @@ macro_rules! name_validator {
     };
 }
 
-name_validator!(fn is_name, pattern = "^[A-Za-z0-9][A-Za-z0-9_.-]*$", max = 128);
+name_validator!(pub(crate) fn is_name, pattern = "^[A-Za-z0-9][A-Za-z0-9_.-]*$", max = 128);
 name_validator!(pub(crate) fn is_env_var, pattern = "^[A-Za-z_][A-Za-z0-9_]*$");
 name_validator!(pub(super) fn is_key_parameter, pattern = "^[A-Za-z][A-Za-z0-9_]*$");
 name_validator! {

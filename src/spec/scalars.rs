@@ -401,7 +401,7 @@ fn unknown_reference(key: &Spanned<String>) -> Diagnostic {
         format!("unknown kind of reference `{}`", key.value.escape_debug()),
     )
     .help("a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`")
-    .help("your vault's agent or the job that renders can put it there: see docs/secrets.md")
+    .help("your vault's agent or the job that renders can put it there: see `cachewright explain secrets`")
     .note("if this is the secret itself, change it: specs are checked in and shown in reviews")
 }
 

@@ -17,6 +17,14 @@ impl Decode for SecretFile {
         let RawValue::Text(text) = &node.value else {
             return report_wrong_type(node, Self::EXPECTED, decoder);
         };
+        if text.starts_with('/') && text.contains(char::is_control) {
+            return report_invalid(
+                node.span,
+                "the path of a secret file has a control character",
+                "remove it",
+                decoder,
+            );
+        }
         if text.len() > 1 && text.starts_with('/') {
             return Some(SecretFile(text.clone()));
         }

@@ -201,7 +201,7 @@ fn the_pre_commit_hook_works() {
     let text = std::fs::read_to_string(Path::new(ROOT).join(".pre-commit-hooks.yaml")).unwrap();
     let hooks: Value = serde_yaml_ng::from_str(&text).unwrap();
     let hook = &hooks[0];
-    assert_eq!((&hook["language"], &hook["pass_filenames"]), (&json!("rust"), &json!(false)));
+    assert_eq!((&hook["language"], &hook["pass_filenames"]), (&json!("python"), &json!(false)));
     let mut words = hook["entry"].as_str().unwrap().split(' ');
     assert_eq!(words.next(), Path::new(BINARY).file_name().unwrap().to_str());
     let status = cachewright().args(words).arg("examples/shop/production.toml").current_dir(ROOT).status();

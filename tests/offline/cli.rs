@@ -209,7 +209,7 @@ fn pins_keep_the_placement() {
         run.out.lines().map(without_pin).collect()
     };
     let before = table(capture(cachewright().arg("place").arg(&spec)));
-    let written = capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&pins));
+    let written = capture(cachewright().arg("place").arg(&spec).arg("-o").arg(&pins));
     assert_eq!(written.code, Some(0), "{}", written.err);
     std::fs::write(&spec, starter.replace("format = 1\n", "format = 1\nextends = [\"pins.toml\"]\n"))
         .unwrap();
@@ -217,8 +217,8 @@ fn pins_keep_the_placement() {
     let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&spec));
     assert_eq!(checked.code, Some(0), "{}", checked.out);
     // `place` overwrites its own output, but no other file.
-    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&pins)).code, Some(0));
-    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&spec)).code, Some(2));
+    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("-o").arg(&pins)).code, Some(0));
+    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("-o").arg(&spec)).code, Some(2));
     assert!(std::fs::read_to_string(&spec).unwrap().contains("pins.toml"));
 }
 
@@ -231,7 +231,7 @@ fn starter_specs_pass() {
         assert_eq!(init.code, Some(0), "{}", init.err);
         let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
         assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
-        assert_eq!(run(&["init", topology]).out, std::fs::read_to_string(&path).unwrap());
+        assert_eq!(run(&["init", topology, "-o", "-"]).out, std::fs::read_to_string(&path).unwrap());
         assert_eq!(
             capture(cachewright().args(["init", topology, "-o"]).arg(&path)).code,
             Some(2),
@@ -241,8 +241,51 @@ fn starter_specs_pass() {
 }
 
 #[test]
+fn every_design_fits_every_starter_spec() {
+    for topology in ["standalone", "replicated", "sentinel", "cluster"] {
+        let dir = tempfile::tempdir().unwrap();
+        let run = |args: &[&str]| run_in(dir.path(), args);
+        run(&["init", topology]);
+        let list = run(&["design"]).out;
+        let names = list.lines().skip(1).filter_map(|line| line.split(' ').next());
+        let designs: String = names.map(|name| run(&["design", name]).out).collect();
+        let path = dir.path().join("cachewright.toml");
+        std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + &designs).unwrap();
+        let checked = run(&["check"]);
+        assert!(checked.code == Some(0) && designs.contains("[keyspaces."), "{topology}: {}", checked.out);
+    }
+}
+
+#[test]
+fn commands_fall_back_on_the_default_spec() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |line: &str| run_in(dir.path(), &line.split(' ').collect::<Vec<_>>());
+    assert!(run("drift").err.contains("there is no cachewright.toml here"));
+    run("init cluster");
+    for (command, rest) in [
+        ("why", "cache-a1-7000 maxmemory --format json"),
+        ("render", "catalog/bootstrap.sh"),
+        ("place", "--format json"),
+    ] {
+        let short = run(&format!("--color never {command} {rest}"));
+        assert_eq!(
+            (short.code, &short.out),
+            (Some(0), &run(&format!("{command} cachewright.toml {rest}")).out)
+        );
+        if rest.ends_with("json") {
+            insta::assert_snapshot!(format!("{command}_json"), short.out);
+        }
+    }
+    assert!(run("drift other.toml").err.contains("other.toml"));
+    assert_eq!(
+        ["", " --exit-zero"].map(|flag| run(&format!("render -o out --check{flag}")).code),
+        [Some(1), Some(0)]
+    );
+}
+
+#[test]
 fn a_closed_pipe_does_not_panic() {
-    for args in [&["catalog"][..], &["explain"], &["init", "cluster"], &["--help"]] {
+    for args in [&["catalog"][..], &["explain"], &["init", "cluster", "-o", "-"], &["--help"]] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
         let run = capture(cachewright().args(args).stdout(writer));
@@ -398,9 +441,7 @@ fn endless_files_are_rejected() {
 #[test]
 fn help_text() {
     let mut all = String::new();
-    for command in
-        ["", "check", "render", "why", "explain", "catalog", "place", "init", "schema", "completions", "man"]
-    {
+    for command in ["", "check", "import", "render", "why", "explain", "init"] {
         let args: Vec<&str> = [command, "--help"].into_iter().filter(|arg| !arg.is_empty()).collect();
         let help = capture(cachewright().args(&args).env("COLUMNS", "100"));
         assert_eq!(help.code, Some(0));
@@ -590,7 +631,7 @@ fn secret_files_need_an_absolute_path() {
     assert_eq!(check_with_secret_file("/run/secrets/pw").code, Some(0));
 }
 
-/// Parses the file that `place --write` wrote. Returns the owner of each hash slot, and the list of nodes.
+/// Parses the file that `place -o` wrote. Returns the owner of each hash slot, and the list of nodes.
 fn read_pins(pins: &Path) -> (Vec<String>, Vec<String>) {
     let mut owners = vec![String::new(); 16_384];
     let mut nodes = Vec::new();
@@ -616,13 +657,13 @@ fn place_moves_as_few_slots_as_possible() {
     let place = |hosts: &str, shards: &str| {
         let text = spec.replace("HOSTS", hosts).replace("SHARDS", shards);
         std::fs::write(&path, text.replace("name =", "extends = [\"pins.toml\"]\nname =")).unwrap();
-        let run = capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins));
+        let run = capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins));
         assert_eq!(run.code, Some(0), "{}", run.err);
         assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(0));
         read_pins(&pins)
     };
     std::fs::write(&path, spec.replace("HOSTS", "\"a\", \"b\", \"c\"").replace("SHARDS", "3")).unwrap();
-    assert_eq!(capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins)).code, Some(0));
+    assert_eq!(capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins)).code, Some(0));
     let three = read_pins(&pins);
     let four = place("\"a\", \"b\", \"c\", \"d\"", "4");
     let again = place("\"a\", \"b\", \"c\"", "3");
@@ -632,7 +673,7 @@ fn place_moves_as_few_slots_as_possible() {
     assert_eq!(again.1.len(), 6);
 
     std::fs::write(&path, "shards = 1").unwrap();
-    let run = capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins));
+    let run = capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins));
     assert!(run.code == Some(1) && run.err.contains("no pins were written"), "{}", run.err);
 }
 

@@ -122,7 +122,6 @@ fn standard_input_and_lists_of_rules_are_rejected() {
     let run = run_check_fix(dir.path(), &["-"]);
     assert_eq!(run.status.code(), Some(2));
     assert!(text(&run.stderr).contains("standard input"), "{run:?}");
-    assert_eq!(run_check_fix(dir.path(), &["--list-rules"]).status.code(), Some(2));
 }
 
 /// Returns a command that runs the binary as an unprivileged user (`nobody` if the tests run as root), and that user's

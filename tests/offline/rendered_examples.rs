@@ -29,7 +29,10 @@ fn render(example: &str) -> Vec<Artifact> {
 fn one_node_of_each_kind() {
     let artifacts = render("shop/production.toml");
     for shown in SNAPSHOT_PATH_PREFIXES {
-        let mut files = artifacts.iter().filter(|artifact| artifact.path.starts_with(shown)).peekable();
+        let mut files = artifacts
+            .iter()
+            .filter(|artifact| artifact.path.starts_with(shown) && !artifact.path.ends_with("/start.sh"))
+            .peekable();
         assert!(files.peek().is_some(), "{shown} is not rendered");
         for artifact in files {
             insta::assert_snapshot!(

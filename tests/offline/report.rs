@@ -406,7 +406,7 @@ mod json {
     #[test]
     fn every_field_is_documented_and_every_documented_field_is_there() {
         let case = example();
-        let doc = include_str!("../../docs/json.md");
+        let doc = include_str!("../../docs/json.md").split("## Other documents").next().unwrap();
         let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
         let mut fields = Vec::new();
         collect(&serde_json::from_str(&text).unwrap(), &mut fields);

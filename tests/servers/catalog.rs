@@ -123,7 +123,7 @@ fn learned_facts_can_be_used_in_a_spec() {
     let run = |args: &[&str]| run_cli(args, dir.path());
     let file = dir.path().join("redis.toml");
     let address = format!("127.0.0.1:{}", instance.port());
-    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(0));
+    assert_eq!(run(&["learn", "--url", &address, "-o", "redis.toml"]).0, Some(0));
     let stats = instance.command(&["INFO", "commandstats"]);
     let Value::BulkString(stats) = stats else { panic!("{stats:?}") };
     let stats = String::from_utf8(stats).unwrap();
@@ -163,6 +163,6 @@ fn learned_facts_can_be_used_in_a_spec() {
     }
 
     std::fs::write(&file, "mine").unwrap();
-    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(2));
+    assert_eq!(run(&["learn", "--url", &address, "-o", "redis.toml"]).0, Some(2));
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
 }

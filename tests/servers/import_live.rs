@@ -25,7 +25,7 @@ fn import(scheme: &str, first: &RunningServer) -> String {
         let text = [output.stdout, output.stderr].concat();
         (output.status.success(), String::from_utf8(text).unwrap())
     };
-    let (succeeded, printed) = run(&["import", "--live", &address, "--follow", "-o", "shop.toml"]);
+    let (succeeded, printed) = run(&["import", "--url", &address, "--follow", "-o", "shop.toml"]);
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
     assert!(succeeded, "{printed}\n{spec}");
     for command in ["check", "drift"] {
@@ -94,10 +94,10 @@ fn a_server_with_tls_is_imported() {
     let _instance = launch.lines(lines).lines(files).tls(certificates.client_without_cert()).start();
     let dir = tempfile::tempdir().unwrap();
     let address = format!("127.0.0.1:{port}");
-    let plain = run_cli(dir.path(), &["import", "--live", &address]);
+    let plain = run_cli(dir.path(), &["import", "--url", &address]);
     assert!(!plain.status.success());
     let ca_cert = certificates.ca_cert();
-    let import = ["import", "--live", &address, "--tls", "--cacert", &ca_cert, "-o", "shop.toml"];
+    let import = ["import", "--url", &format!("rediss://{address}"), "--cacert", &ca_cert, "-o", "shop.toml"];
     let imported = run_cli(dir.path(), &import);
     assert!(imported.status.success(), "{}", String::from_utf8_lossy(&imported.stderr));
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap();
@@ -117,7 +117,7 @@ fn a_login_that_cannot_be_imported_is_reported() {
         (server.launch_sentinel().line("user ops on >word +@all"), 1, "a login is lost: `user ops`"),
     ] {
         let running = launch.start();
-        let output = run_cli(Path::new("."), &["import", "--live", &format!("127.0.0.1:{}", running.port())]);
+        let output = run_cli(Path::new("."), &["import", "--url", &format!("127.0.0.1:{}", running.port())]);
         let [spec, printed] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
         assert_eq!(output.status.code(), Some(code), "{printed}");
         assert!(spec.contains(note) && printed.contains(note), "{spec}");

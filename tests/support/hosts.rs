@@ -48,7 +48,10 @@ impl TestHosts {
             let storage =
                 [&usr, "--tmpfs=/tmp:exec", "--tmpfs=/var/lib:mode=755", "--tmpfs=/var/log:mode=755"];
             let start = ["run", "--detach", "--network", &all.network, &mount];
-            docker(&[&start[..], &names, &systemd, &storage, &[&image, "sh", "-c", BOOT]].concat());
+            // Docker's AppArmor profile forbids the mounts that systemd needs.
+            let has_apparmor = docker(&["info", "--format={{.SecurityOptions}}"]).contains("apparmor");
+            let security = &["--security-opt=apparmor=unconfined"][..usize::from(has_apparmor)];
+            docker(&[&start[..], security, &names, &systemd, &storage, &[&image, "sh", "-c", BOOT]].concat());
             let address = docker(&[
                 "inspect",
                 "-f",

@@ -334,7 +334,7 @@ impl Site {
 
     /// Keeps the nodes and slots of a cluster where they are, as far as its spec allows.
     pub(crate) fn pin(&self) {
-        self.succeed(&["place", "--write", "pins.toml"]);
+        self.succeed(&["place", "-o", "pins.toml"]);
     }
 
     /// `line` is split at spaces.

@@ -80,8 +80,10 @@ impl VersionNote {
         let Release { engine, versions } = self.wanted;
         let package =
             if engine == Engine::Memcached { engine.to_string() } else { format!("{engine}-server") };
+        let install =
+            if self.found.is_none() { format!("install the package {package}, or ") } else { String::new() };
         format!(
-            "install the package {package}, or run `conda create -p DIR -c conda-forge {package}={versions}` and set {SERVERS_VARIABLE}=DIR"
+            "{install}run `conda create -p DIR -c conda-forge {package}={versions}` and set {SERVERS_VARIABLE}=DIR"
         )
     }
 }

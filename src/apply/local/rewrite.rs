@@ -1,5 +1,7 @@
 //! Rewrites a spec so that it runs on this machine, and touches nothing outside the fleet's directory.
 
+use std::io::ErrorKind;
+use std::net::TcpListener;
 use std::path::PathBuf;
 
 use super::LocalFleet;
@@ -126,6 +128,25 @@ impl LocalFleet {
         rewriter.visit(root, false);
         rewriter.secrets.iter().try_for_each(|path| LocalFleet::create_secret(path))?;
         if rewriter.has_tls { self.create_certificates() } else { Ok(()) }
+    }
+
+    /// macOS has only 127.0.0.1 unless told otherwise.
+    pub(crate) fn check_addresses(&self, model: &Model) -> Result<(), String> {
+        let is_missing = |address: &String| {
+            TcpListener::bind((address.as_str(), 0))
+                .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+        };
+        let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
+        let commands: String = addresses
+            .filter(is_missing)
+            .flat_map(|address| ["\n  sudo ifconfig lo0 alias ".to_owned(), address])
+            .collect();
+        if commands.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "this machine lacks the loopback addresses for the hosts. On macOS, add them until the next boot:{commands}"
+        ))
     }
 
     /// Each machine gets a loopback address of its own, so that ports need not change. It does not depend on the other

@@ -234,8 +234,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
             });
         }
         Subject::Setting(name) if INTER_NODE_TLS_SETTINGS.contains(&name.as_str()) => {
-            let risk =
-                "links break until all servers have changed; follow \"Moving to TLS\" in docs/rollout.md";
+            let risk = "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`";
             change.action = Some(Action::risky_restart(Risk::Downtime, risk));
         }
         Subject::Setting(name)

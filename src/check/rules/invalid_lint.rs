@@ -59,7 +59,7 @@ fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
                 Some(suggestion) => {
                     diagnostic.help(format!("did you mean `{suggestion}`?")).unsafe_fix(name.span, suggestion)
                 }
-                None => diagnostic.help("`cachewright check --list-rules` lists the rules"),
+                None => diagnostic.help("`cachewright explain` lists the rules"),
             })
         }
     }

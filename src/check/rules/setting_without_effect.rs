@@ -6,7 +6,7 @@ use super::unlimited_memory::lacks_required_limit;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting};
-use crate::servers::catalog::{DirectiveGroup, ValueKind, directives_in_group};
+use crate::servers::catalog::{DirectiveGroup, ValueKind};
 use crate::servers::value::Value;
 use crate::spec::Purpose;
 
@@ -60,7 +60,9 @@ fn dependent_settings<'m>(
     deployment: &'m Deployment,
     server: &EffectiveConfig<'m>,
 ) -> Vec<(Span, DependentSetting<'m>)> {
-    let defragmentation = directives_in_group(server.group.target, DirectiveGroup::ActiveDefragmentation);
+    let directives = server.settings().filter_map(|setting| setting.directive);
+    let defragmentation =
+        directives.filter(|directive| directive.group == DirectiveGroup::ActiveDefragmentation);
     let names = DEPENDENT_SETTINGS.into_iter().chain(defragmentation.map(|directive| directive.name));
     let Some(eviction) = eviction(server) else { return Vec::new() };
     let evaluate = |name| {

@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         diagnostics.push(
             Diagnostic::new(RULE, deployment.name.span, title)
                 .related(first.name.span, "other nodes are pinned")
-                .help("run `cachewright place --write` and commit what it writes")
+                .help("run `cachewright place -o pins.toml` and commit what it writes")
                 .owned_by(&deployment.name),
         );
     }

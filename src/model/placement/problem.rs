@@ -106,9 +106,8 @@ impl PlacementProblem {
                     "`{}` is pinned to shard {}, but there are only {shards}",
                     pin.value, shard.value
                 );
-                Diagnostic::new(builtin::REPLICA_PLACEMENT, shard.span, title).help(
-                    "raise `shards`, or run `cachewright place SPEC --write PINS`, which removes the pin",
-                )
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, shard.span, title)
+                    .help("raise `shards`, or run `cachewright place SPEC -o PINS`, which removes the pin")
             }
             PlacementProblem::SamePort { pin, other, port } => {
                 let title = format!(
@@ -168,8 +167,7 @@ impl PlacementProblem {
             PlacementProblem::ShardWithoutSlots { shard, pin } => {
                 let title = format!("shard {shard} has no slots: the pins of the other shards have them all");
                 let span = pin.as_ref().map_or(span, |pin| pin.span);
-                let help =
-                    "run `cachewright place SPEC --write PINS`, which moves slots from other shards to it";
+                let help = "run `cachewright place SPEC -o PINS`, which moves slots from other shards to it";
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title).help(help)
             }
             _ => return None,

@@ -130,7 +130,9 @@ fn unknown_filters<'f>(
         let built_in = super::filters::FILTERS.iter().map(|filter| filter.name);
         Some(match closest_match(used.value, built_in) {
             Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
-            None => diagnostic.help("docs/templates.md lists our filters; the others are minijinja's own"),
+            None => diagnostic.help(
+                "`cachewright explain templates#filters` lists our filters; the others are minijinja's own",
+            ),
         })
     })
 }

@@ -96,10 +96,10 @@ fn describe(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>
             new(format!("`{name}` includes a template that does not exist: {detail}"))
                 .help("the name must end in `.j2` and be relative to the templates directory")
         }
-        ErrorKind::UnknownFilter | ErrorKind::UnknownTest | ErrorKind::UnknownFunction => {
-            new(format!("`{name}` uses an unknown name: {detail}"))
-                .help("docs/templates.md lists our filters; the others are minijinja's own")
-        }
+        ErrorKind::UnknownFilter | ErrorKind::UnknownTest | ErrorKind::UnknownFunction => new(format!(
+            "`{name}` uses an unknown name: {detail}"
+        ))
+        .help("`cachewright explain templates#filters` lists our filters; the others are minijinja's own"),
         _ if detail.contains("recursion limit") => new(format!("`{name}` exceeds the recursion limit"))
             .help("look for templates that include each other, or a macro that calls itself"),
         _ if is_printed_none_error(detail) => {
@@ -129,7 +129,7 @@ fn undefined_variable_diagnostic(
     let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
     let Some((word, known)) = data.and_then(|data| first_undefined_segment(expression, data)) else {
         return diagnostic
-            .help("docs/templates.md lists all variables; test optional ones with `is defined`");
+            .help("`cachewright explain templates#what-templates-see` lists all variables; test optional ones with `is defined`");
     };
     let names: Vec<&str> = known.iter().map(String::as_str).collect();
     let diagnostic = match closest_match(word, names.iter().copied()) {

@@ -35,7 +35,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
             "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
         }
         Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
-        Error::Unsupported(_) => "check it by hand; docs/drift.md lists what cachewright cannot see",
+        Error::Unsupported(_) => "check it by hand; see `cachewright explain drift#what-drift-cannot-see`",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };
     help.to_owned()
@@ -54,17 +54,19 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
         None => "the default user".to_owned(),
     };
     if matches!(error, Error::NoPerm(_)) {
-        return format!("{user} lacks the rights that cachewright needs: docs/drift.md lists them");
+        return format!(
+            "{user} lacks the rights that cachewright needs: see `cachewright explain drift#logging-in`"
+        );
     }
     let tried = match password {
         PasswordSource::Override => {
             return format!(
-                "tried {user} with the password in REDISCLI_AUTH; without this variable, cachewright uses the login in the spec"
+                "tried {user} with the password in REDISCLI_AUTH; without this variable, cachewright uses the password in the spec"
             );
         }
         PasswordSource::Undeclared => {
             return format!(
-                "the spec has no password for {user}: declare an `observer`, or pass `--user NAME` with a user in the spec"
+                "the spec has no password for {user}: declare an `observer`, or pass `--user NAME`, with its password in the spec or in REDISCLI_AUTH"
             );
         }
         PasswordSource::Spec(reference) => {

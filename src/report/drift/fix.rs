@@ -101,7 +101,9 @@ fn restart_instructions(report: &DriftReport<'_>, nodes: &[usize]) -> String {
     };
     let id = if nodes.len() == 1 { node.id().to_string() } else { "NODE".to_owned() };
     let next = match node {
-        AnyNode::Server(..) => "restart the server as docs/rollout.md describes, so that no data is lost",
+        AnyNode::Server(..) => {
+            "restart the server as in `cachewright explain rollout#restarting-a-set`, so that no data is lost"
+        }
         _ => "restart it",
     };
     format!("roll out the rendered files, run `{dir}/{id}/start.sh --renew` on the host, then {next}")

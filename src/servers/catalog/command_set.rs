@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
-use super::acl::{self, CatalogCommand, SubcommandRules};
+use super::acl::{self, CommandProperties, SubcommandRules};
+use super::versioned::Revision;
 use super::{Catalog, Version};
 
 /// A set of commands and subcommands, identified by their index in [`acl::commands`].
@@ -91,31 +92,22 @@ impl VersionCommands {
             categories: BTreeMap::new(),
             has_subcommands: known_only,
         };
+        let mut parent: Option<&Revision<CommandProperties>> = None;
         for (index, command) in acl::commands(catalog).iter().enumerate() {
             let Some(facts) = command.at(version) else { continue };
             commands.all.insert(index);
-            let mut indexes = vec![index];
-            if known_only && !command.name.contains('|') {
-                indexes.extend(subcommands(catalog, command, version));
+            // A rule for a category also applies to the subcommands of its commands. They follow each other.
+            let parent_name = command.name.split_once('|').map(|(name, _)| name).filter(|_| known_only);
+            if parent.map(|parent| parent.name) != parent_name {
+                parent = parent_name.and_then(|name| acl::command(catalog, name, None)?.at(version));
             }
-            for category in facts.categories {
-                let set = commands.categories.entry(category).or_default();
-                for index in &indexes {
-                    set.insert(*index);
-                }
+            for category in facts.categories.iter().chain(parent.iter().flat_map(|parent| parent.categories))
+            {
+                commands.categories.entry(category).or_default().insert(index);
             }
         }
         commands
     }
-}
-
-/// The indexes of a command's subcommands that the version has.
-fn subcommands(catalog: Catalog, command: &CatalogCommand, version: Version) -> impl Iterator<Item = usize> {
-    let names = acl::subcommands(catalog, command.name, version);
-    names.filter_map(move |sub| {
-        let (name, sub) = sub.name.split_once('|')?;
-        acl::command_index(catalog, name, Some(sub))
-    })
 }
 
 #[cfg(test)]

@@ -19,9 +19,9 @@ pub type DirectiveFacts = Revision<DirectiveProperties>;
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct DirectiveDetails {
-    /// Its index among the directives of its engine.
+    /// Identifies it in its catalog, and is less than `Catalog::directive_capacity`.
     #[serde(skip)]
-    pub index: u16,
+    pub index: usize,
     /// The section of redis.conf that it belongs to.
     #[serde(default)]
     pub group: DirectiveGroup,

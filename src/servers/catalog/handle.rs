@@ -19,6 +19,11 @@ impl Catalog {
         Catalog { engine, tables }
     }
 
+    /// The length of a list that has room for the `index` of every directive.
+    pub(crate) fn directive_capacity(self) -> usize {
+        self.tables.directives.capacity()
+    }
+
     pub const fn engine(self) -> Engine {
         self.engine
     }

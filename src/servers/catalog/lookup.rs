@@ -112,7 +112,11 @@ pub(crate) fn find_by_substring(engine: Engine, part: &str) -> Vec<CatalogItem> 
     let matches = |name: &str| name.contains(&part);
     let mut found = Vec::new();
     found.extend(
-        directives(engine).iter().filter(|item| item.names().any(matches)).map(CatalogItem::Directive),
+        directives(engine)
+            .iter()
+            .copied()
+            .filter(|item| item.names().any(matches))
+            .map(CatalogItem::Directive),
     );
     found.extend(
         sentinel::directives(engine)
@@ -146,7 +150,7 @@ pub(crate) fn find_by_substring(engine: Engine, part: &str) -> Vec<CatalogItem> 
 pub(crate) fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str> {
     let mut names = BTreeSet::new();
     for engine in engines {
-        names.extend(directives(*engine).iter().flat_map(Directive::names));
+        names.extend(directives(*engine).iter().copied().flat_map(Directive::names));
         names.extend(sentinel::directives(*engine).iter().map(|item| item.name));
         names.extend(acl::commands(*engine).iter().map(|item| item.name));
         if *engine == Engine::Memcached {

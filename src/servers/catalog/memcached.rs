@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer};
 
 use super::directive::NumericRange;
-use super::reader::{CatalogError, DataFile, DataReader, list, pairs, parse, unless_empty};
+use super::reader::{CatalogError, DataFile, DataReader, data_file, list, pairs, unless_empty};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{Revision, Versioned};
 
@@ -261,7 +261,7 @@ static BUILT_IN: LazyLock<(OptionLimits, Vec<MemcachedOption>)> =
     LazyLock::new(|| load().unwrap_or_else(|errors| panic!("invalid built-in catalog: {errors:?}")));
 
 fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
-    static FILE: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
+    static FILE: DataFile = data_file!("memcached");
     let mut reader = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
     let limits = reader.read_value("limits")?;
     let mut options: Vec<MemcachedOption> = reader.entries(&["flag", "accumulates"])?;

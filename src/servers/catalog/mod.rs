@@ -4,6 +4,7 @@
 pub mod acl;
 mod command_set;
 mod directive;
+mod directive_table;
 mod directives;
 mod handle;
 pub mod image;
@@ -28,15 +29,15 @@ pub use directive::{
     NumericRange, SettingOwner, SpecialSyntax, ValueKind,
 };
 pub(crate) use directive::{RepeatBehavior, StringValidator, ValueUnit};
+pub(crate) use directive_table::secret_setting_names;
+pub(crate) use directives::directive_and_spelling;
 pub use directives::{directive, directives, minor, supported_minors};
-pub(crate) use directives::{directive_and_spelling, directives_in_group};
 pub use handle::Catalog;
 pub use learned::{FactChanges, LearnedFacts};
 pub use minor::MinorVersion;
 pub(crate) use minor::UnknownDirectivePolicy;
 pub(crate) use reader::FactTable;
 pub(crate) use suggest::{closest_names, suggest};
-pub(crate) use tables::secret_setting_names;
 pub(crate) use version::Feature;
 pub use version::{Build, Engine, Modules, Release, Target, Version, VersionRange};
 pub(crate) use versioned::{Revision, Versioned};

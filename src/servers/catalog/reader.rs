@@ -14,15 +14,40 @@ use super::versioned::{Revision, Versioned};
 /// An untyped table from a data file: a whole entry, or the fields that a version changes.
 pub(crate) type FactTable = Map<String, Value>;
 
-/// Borrowed for `'static`, so that typed facts can borrow their strings.
-type RawFields = BTreeMap<&'static str, &'static Value>;
+/// The few fields of an entry. They are borrowed for `'static`, so that typed facts can borrow their strings.
+#[derive(Clone, Default)]
+struct RawFields(Vec<(&'static str, &'static Value)>);
+
+impl RawFields {
+    fn get(&self, name: &str) -> Option<&'static Value> {
+        self.0.iter().find(|(field, _)| *field == name).map(|(_, value)| *value)
+    }
+
+    fn remove(&mut self, name: &str) -> Option<&'static Value> {
+        let index = self.0.iter().position(|(field, _)| *field == name)?;
+        Some(self.0.swap_remove(index).1)
+    }
+
+    /// Replaces the fields that both have.
+    fn extend(&mut self, other: &RawFields) {
+        self.0.retain(|(field, _)| other.get(field).is_none());
+        self.0.extend(&other.0);
+    }
+}
 
 /// An embedded data file, parsed on first use.
 pub(super) type DataFile = LazyLock<FactTable>;
 
-pub(super) fn parse(text: &str) -> FactTable {
-    toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
+/// Parses the JSON that build.rs has made of `schemas/NAME.toml`, on first use.
+macro_rules! data_file {
+    ($name:literal) => {
+        std::sync::LazyLock::new(|| {
+            serde_json::from_str(include_str!(concat!(env!("OUT_DIR"), "/", $name, ".json")))
+                .expect("build.rs writes a table")
+        })
+    };
 }
+pub(super) use data_file;
 
 /// An invalid entry in built-in or learned data.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,9 +141,11 @@ impl DataReader {
                 Err(error) => errors.push(error),
             }
         };
-        let split_shared = |entry: RawFields| -> (RawFields, RawFields) {
+        let split_shared = |mut entry: RawFields| {
             let is_shared = |field: &str| ["about", "owner", "secret", "from-spec"].contains(&field);
-            entry.into_iter().partition(|(field, _)| is_shared(field) || details.contains(field))
+            let shared =
+                entry.0.extract_if(.., |(field, _)| is_shared(field) || details.contains(field)).collect();
+            (RawFields(shared), entry)
         };
         let mut unmatched: BTreeMap<&String, &Option<FactTable>> =
             self.overlay.iter().flat_map(|overlay| overlay.changes).collect();
@@ -126,7 +153,7 @@ impl DataReader {
             let entry = match value {
                 Value::Object(entry) => fields(entry),
                 // Shorthand for a command that all versions have: just its categories.
-                text => RawFields::from([("categories", text)]),
+                text => RawFields(vec![("categories", text)]),
             };
             let (mut shared, entry) = split_shared(entry);
             let mut revisions = self.revisions(name, entry)?;
@@ -137,7 +164,7 @@ impl DataReader {
                 unmatched.remove(learned_name);
                 let change = change.as_ref().map(|change| {
                     let (shared_change, change) = split_shared(fields(change));
-                    shared.extend(shared_change);
+                    shared.extend(&shared_change);
                     change
                 });
                 overlay.apply(&mut revisions, change);
@@ -190,7 +217,7 @@ impl DataReader {
                     revisions.push(RawRevision { since, until: Some(*version), fields: revision.clone() });
                     since = *version;
                 }
-                revision.extend(change.clone());
+                revision.extend(change);
             }
             if end.is_none_or(|end| since < end) {
                 revisions.push(RawRevision { since, until: end, fields: revision });
@@ -245,7 +272,7 @@ fn decode_revisions<F: Deserialize<'static>>(
     let read = |RawRevision { since, until, mut fields }: RawRevision| {
         let current: Option<&'static str> = take(name, &mut fields, "name")?;
         let aliases: Vec<&'static str> = take(name, &mut fields, "aliases")?;
-        if fields.get("kind").is_some_and(|kind| **kind == "ignored") {
+        if fields.get("kind").is_some_and(|kind| kind == "ignored") {
             // CONFIG GET does not show ignored settings, so do not inherit the default.
             fields.remove("default");
         }
@@ -266,12 +293,12 @@ fn take<T: Deserialize<'static> + Default>(
 }
 
 fn decode<T: Deserialize<'static>>(name: &str, fields: RawFields) -> Result<T, CatalogError> {
-    T::deserialize(MapDeserializer::new(fields.into_iter()))
+    T::deserialize(MapDeserializer::new(fields.0.into_iter()))
         .map_err(|error: serde_json::Error| data_error(name, error))
 }
 
 fn fields(entry: &'static FactTable) -> RawFields {
-    entry.iter().map(|(name, value)| (name.as_str(), value)).collect()
+    RawFields(entry.iter().map(|(name, value)| (name.as_str(), value)).collect())
 }
 
 fn table(name: &str, value: &'static Value) -> Result<&'static FactTable, CatalogError> {
@@ -305,7 +332,7 @@ impl LearnedOverlay {
         }
         result.extend(change.map(|change| {
             let mut fields = before.map(|revision| revision.fields).unwrap_or_default();
-            fields.extend(change);
+            fields.extend(&change);
             RawRevision { since: self.since, until: self.until, fields }
         }));
         result.sort_by_key(|revision| revision.since);

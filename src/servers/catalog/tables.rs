@@ -1,24 +1,21 @@
 //! All facts about one engine, read from `schemas/` on first use.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use serde_json::Value;
-
 use super::acl::{AclBehaviour, AclCategory, AclKeyword, CatalogCommand};
-use super::directive::Directive;
+use super::directive_table::DirectiveTable;
 use super::learned::LearnedFacts;
 use super::minor::{MinorVersion, UnknownDirectivePolicy};
-use super::reader::{CatalogError, DataFile, DataReader, FactTable, LearnedOverlay, data_error, parse};
+use super::reader::{CatalogError, DataFile, DataReader, LearnedOverlay, data_error, data_file};
 use super::sentinel::{SentinelBehaviour, SentinelDirective};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{NoFields, Revision, Versioned};
 
-static VERSIONS: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/versions.toml")));
-static DIRECTIVES: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/directives.toml")));
-static SENTINEL: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/sentinel.toml")));
-static ACL: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/acl.toml")));
-static COMMANDS: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/commands.toml")));
+static VERSIONS: DataFile = data_file!("versions");
+static SENTINEL: DataFile = data_file!("sentinel");
+static ACL: DataFile = data_file!("acl");
+static COMMANDS: DataFile = data_file!("commands");
 
 /// For tables that most specs never need.
 type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
@@ -36,9 +33,7 @@ type SentinelTables = (Vec<SentinelDirective>, Vec<Revision<SentinelBehaviour>>)
 #[derive(Debug)]
 pub(super) struct Tables {
     pub(super) minors: Vec<MinorVersion>,
-    pub(super) directives: Vec<Directive>,
-    /// The directives by all their names in any version, in lower case.
-    pub(super) directive_index_by_name: HashMap<&'static str, u16>,
+    pub(super) directives: DirectiveTable,
     pub(super) sentinel: Lazy<SentinelTables>,
     pub(super) acl_rules: Vec<AclKeyword>,
     pub(super) acl_behaviour: Vec<Revision<AclBehaviour>>,
@@ -85,8 +80,7 @@ impl Tables {
         let first = minors.first().map_or(first, |minor| minor.range.first);
         let mut tables = Tables {
             minors,
-            directives: Vec::new(),
-            directive_index_by_name: HashMap::default(),
+            directives: DirectiveTable::new(engine, first, overlay)?,
             sentinel: lazy(Default::default),
             acl_rules: Vec::new(),
             acl_behaviour: Vec::new(),
@@ -97,15 +91,6 @@ impl Tables {
         }
         let reader = move |file: &'static DataFile| DataReader::new(file, engine, first);
 
-        tables.directives =
-            reader(&DIRECTIVES).with_overlay(overlay).entries(&["group", "backported", "default-varies"])?;
-        for (index, directive) in (0..).zip(&mut tables.directives) {
-            directive.details.index = index;
-            if directive.about.is_empty() {
-                directive.about = "Learned from a server, without a description";
-            }
-        }
-        tables.directive_index_by_name = spellings(&tables.directives);
         tables.sentinel = lazy(move || expect_valid(sentinel(reader(&SENTINEL))));
 
         let mut acl = reader(&ACL);
@@ -130,24 +115,6 @@ impl Tables {
         };
         Ok(tables)
     }
-}
-
-/// The names of all settings that hold secrets, in any version of any engine. Reads only the names, because every spec
-/// is searched for secrets, but few have settings of all engines.
-pub(crate) fn secret_setting_names() -> impl Iterator<Item = &'static str> {
-    let entries = [&DIRECTIVES, &SENTINEL].into_iter().flat_map(|file| file.iter());
-    entries.filter(|(_, entry)| entry["secret"] == true).flat_map(|(name, entry)| {
-        let changes = entry["from"].as_object().into_iter().flat_map(FactTable::values);
-        let other_names = changes.chain([entry]).flat_map(|state| {
-            state["aliases"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .chain([&state["name"]])
-                .filter_map(Value::as_str)
-        });
-        other_names.chain([name.as_str()])
-    })
 }
 
 fn sentinel(mut reader: DataReader) -> Result<SentinelTables, Vec<CatalogError>> {
@@ -200,12 +167,4 @@ fn categories(commands: &[CatalogCommand]) -> Vec<AclCategory> {
         }
     }
     first.into_iter().map(|(name, since)| AclCategory { name, since }).collect()
-}
-
-fn spellings(directives: &[Directive]) -> HashMap<&'static str, u16> {
-    let names = |directive: &Directive| {
-        let index = directive.index;
-        directive.names().map(move |name| (name, index))
-    };
-    directives.iter().flat_map(names).collect()
 }

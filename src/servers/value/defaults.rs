@@ -5,7 +5,7 @@ use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
 use super::config_get::parse_config_get;
 use super::value::Value;
-use crate::servers::catalog::{Catalog, Directive, VersionRange, directives};
+use crate::servers::catalog::{Catalog, Directive, VersionRange};
 
 /// The default values for a version range, each parsed on first use.
 #[derive(Debug)]
@@ -24,14 +24,14 @@ impl Defaults {
         // The map is valid even if another thread panicked.
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
         cache.entry((catalog, versions)).or_insert_with(|| {
-            let values = directives(catalog).iter().map(|_| OnceLock::new()).collect();
+            let values = vec![OnceLock::new(); catalog.directive_capacity()];
             Box::leak(Box::new(Defaults { catalog, versions, values }))
         })
     }
 
     /// The default of one of the engine's directives. `None` if there is none, or if it differs between the versions.
     pub(crate) fn get(&self, directive: &Directive) -> Option<&Value> {
-        self.values[usize::from(directive.index)].get_or_init(|| self.read(directive)).as_ref()
+        self.values[directive.index].get_or_init(|| self.read(directive)).as_ref()
     }
 
     fn read(&self, directive: &Directive) -> Option<Value> {

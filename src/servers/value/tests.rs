@@ -46,7 +46,7 @@ fn target_and_directive() -> impl Strategy<Value = (Target, &'static Directive)>
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported_minors(engine) {
             let target = Target::new(engine, VersionRange::exactly(minor.last_known), FULL_BUILD);
-            let known = directives(engine).iter().filter(|d| d.at(minor.last_known).is_some());
+            let known = directives(engine).iter().copied().filter(|d| d.at(minor.last_known).is_some());
             pairs.extend(known.map(|directive| (target, directive)));
         }
     }

@@ -67,7 +67,7 @@ record! {
         nodes: NodeSpec,
         /// ACL users, by name. If any are declared, the default user is off unless it is declared too.
         users: UserSpec,
-        /// The pinned host, port and role of each node of a cluster, by node name. `place --write` generates this table.
+        /// The pinned host, port and role of each node of a cluster, by node name. `place -o` generates this table.
         pins: PinSpec,
         /// Lint levels for this deployment, by rule name. They override the spec's.
         lints: Lint,

@@ -146,7 +146,7 @@ fn fake_server(name: &'static str) -> String {
 #[test]
 fn learn_does_not_pass_on_ci_commands_from_a_server() {
     let address = fake_server("a\n::error::forged ##[error]\n");
-    let log = Checkout::new().run(&format!("learn {address}"), 0);
+    let log = Checkout::new().run(&format!("learn --url {address}"), 0);
     assert!(log.contains("forged"), "{log}");
     assert_no_ci_command(&log);
 }
@@ -155,13 +155,13 @@ fn learn_does_not_pass_on_ci_commands_from_a_server() {
 fn a_password_in_a_url_is_never_echoed() {
     let checkout = Checkout::new();
     for url in ["redis://:PW@127.0.0.1:1", "rediss://app:a/PW@127.0.0.1", "redis://127.0.0.1?password=PW"] {
-        for command in
-            ["learn ", "import --live ", "import --live=", "import ", "drift ", "analyze --url ", ""]
+        for command in ["learn ", "import --url ", "import --url=", "import ", "drift ", "analyze --url ", ""]
         {
             checkout.assert_prints(&format!("{command}{}", url.replace("PW", SECRET)), 2, "REDISCLI_AUTH");
         }
     }
-    for command in ["learn", "import --live"] {
+    checkout.assert_prints(&format!("analyze --url {SECRET}@localhost"), 2, "REDISCLI_AUTH");
+    for command in ["learn", "import --url"] {
         checkout.assert_prints(&format!("{command} app:{SECRET}@127.0.0.1:1"), 2, "REDISCLI_AUTH");
     }
 }

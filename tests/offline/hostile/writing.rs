@@ -36,7 +36,7 @@ fn output_paths_do_not_follow_symlinks_in_the_checkout() {
             "init -o out/shop.toml",
             "import redis.conf -o out/shop.toml",
             "import redis.conf --secrets out/secrets.env",
-            "place cluster.toml --write out/pins.toml",
+            "place cluster.toml -o out/pins.toml",
             "schema -o out/schema.json",
             "man -o out",
         ] {

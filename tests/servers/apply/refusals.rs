@@ -23,6 +23,7 @@ fn each_risk_needs_its_own_flag() {
     site.spec.set("databases", 20);
     let transcript = [
         &["apply", "--dry-run"][..],
+        &["apply", "--dry-run", "--format=json", "--exit-zero"],
         &["apply", "--yes", "--allow=downtime"],
         &["apply", "--allow=downtime,eviction,data-loss"],
     ]
@@ -177,5 +178,8 @@ fn an_upgrade_starts_with_the_replicas_and_has_no_way_back() {
     assert_refused(&site.run(&["apply", "--yes"]), "the primary refuses writes while a replica restarts");
     site.apply("irreversible,downtime");
     site.spec.server = old;
-    assert_refused(&site.run(&["apply", "--yes", "--allow=irreversible,downtime,data-loss"]), "cannot load the data");
+    assert_refused(
+        &site.run(&["apply", "--yes", "--allow=irreversible,downtime,data-loss"]),
+        "cannot load the data",
+    );
 }

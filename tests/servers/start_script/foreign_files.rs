@@ -113,10 +113,10 @@ fn blocked_paths_are_detected_before_any_file_changes() {
 #[ignore = "needs tools: run scripts/test"]
 fn variables_of_the_script_do_not_leak_secrets() {
     for shell in shells() {
-        for name in ["PASSWORD", "data", "value", "secret_1", "file", "newline"] {
+        for name in ["PASSWORD", "data", "value", "kind", "file", "newline"] {
             let named = spec("").replace("PASSWORD", name);
             let mut script = StartScript::new(shell, &named, "cache", "b");
-            for other in ["cachewright_secret_1", "secret_1", "value", "text", "line", "data", "name"] {
+            for other in ["cachewright_secret_PASSWORD", "value", "text", "line", "data", "quoted", "added"] {
                 script.set_env(other, "");
             }
             script.set_env(name, "hunter2-hunter2");
@@ -177,4 +177,31 @@ fn write_role(data: &Path, role: &str) {
     let path = data.join("redis.conf");
     let text = std::fs::read_to_string(&path).unwrap();
     write(&path, format!("{text}\nreplicaof {role}\n").as_bytes(), 0o600);
+}
+
+/// Without its list of secrets, the server would start without a password.
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn missing_or_truncated_variables_start_nothing() {
+    for shell in shells() {
+        let script = replica(shell);
+        let path = script.rendered_dir.join("start.vars");
+        let text = std::fs::read_to_string(&path).unwrap();
+        for end in [0, text.find("secrets=").unwrap(), text.find("kind=").unwrap()] {
+            std::fs::write(&path, &text[..end]).unwrap();
+            script.assert_fails("start.vars is incomplete");
+        }
+        std::fs::remove_file(&path).unwrap();
+        script.assert_fails("cannot read");
+    }
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_relative_path_may_look_like_an_assignment() {
+    let mut script = replica(&shells()[0]);
+    std::fs::rename(&script.rendered_dir, script.root.path().join("env=prod")).unwrap();
+    script.rendered_dir = "env=prod".into();
+    assert!(script.command(&[]).current_dir(&script.root).status().unwrap().success());
+    assert!(script.read_data_file("users.acl").contains(" #"));
 }

@@ -43,7 +43,7 @@ impl StartScript {
             shell: shell.to_vec(),
         };
         script.roll_out(spec, dir, node);
-        let text = std::fs::read_to_string(script.rendered_dir.join("start.sh")).unwrap();
+        let text = std::fs::read_to_string(script.rendered_dir.join("start.vars")).unwrap();
         let data = text.lines().find_map(|line| line.strip_prefix("data='")?.strip_suffix('\''));
         script.data_dir = PathBuf::from(data.unwrap());
         script

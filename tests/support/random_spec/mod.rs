@@ -107,7 +107,7 @@ fn placement(topology: &str, hosts: usize, random: &mut Random) -> String {
 
 /// Up to this number of settings, each directive once.
 fn config(max: usize, target: &Target, random: &mut Random) -> String {
-    let all: Vec<&'static Directive> = directives(target.engine).iter().collect();
+    let all: Vec<&'static Directive> = directives(target.engine).to_vec();
     let mut chosen: Vec<&Directive> = Vec::new();
     let mut text = String::new();
     for _ in 0..=random.below(max) {

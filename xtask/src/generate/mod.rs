@@ -1,6 +1,7 @@
 //! `cargo xtask generate`: every committed file that is derived from the code. Test snapshots belong to `cargo insta`.
 
 mod cli_output;
+mod contents;
 mod language;
 mod rules;
 mod templates;
@@ -40,6 +41,7 @@ pub(crate) fn run(check: bool) -> Result<()> {
         GeneratedFile::below_marker("docs/templates.md", &templates::markdown())?,
     ];
     files.extend(rules::generate()?);
+    files.extend(contents::generate()?);
     files.extend(cli_output::generate()?);
 
     let mut stale = Vec::new();

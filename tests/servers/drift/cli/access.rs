@@ -49,7 +49,8 @@ fn logins_work_like_in_redis_cli() {
     let was_checked = |run: &Run| !run.out.contains("could not be checked");
     for (args, variables) in [
         (&[][..], &[][..]),
-        (&[], &[("REDISCLI_AUTH", "default-password")]),
+        (&[], &[("REDISCLI_AUTH", "default-password"), ("PASSWORD", "")]),
+        (&[], &[("REDISCLI_AUTH", "meant for another server")]),
         (&["--user", "reader"], &[]),
         (&["--user", "reader"], &[("REDISCLI_AUTH", "reader-password")]),
     ] {
@@ -57,7 +58,11 @@ fn logins_work_like_in_redis_cli() {
         assert!(was_checked(&run), "{args:?} {variables:?}: {}{}", run.out, run.err);
     }
     for (args, variables, expected) in [
-        (&[][..], &[("REDISCLI_AUTH", "x")][..], "tried the default user with the password in REDISCLI_AUTH"),
+        (
+            &[][..],
+            &[("REDISCLI_AUTH", "x"), ("PASSWORD", "")][..],
+            "tried the default user with the password in REDISCLI_AUTH",
+        ),
         (
             &[],
             &[("PASSWORD", "x")],

@@ -42,8 +42,12 @@ fn passwords_are_not_in_any_report() {
     fixture.servers[0].command(&["ACL", "SETUSER", "app", &format!(">{LIVE}")]);
     for format in FORMATS {
         check(format, &fixture.drift(&["--format", format]), &[1]);
-        let wrong =
-            capture(fixture.cachewright("drift").args(["--format", format]).env("REDISCLI_AUTH", WRONG));
+        let wrong = capture(
+            fixture
+                .cachewright("drift")
+                .args(["--format", format, "--user=default"])
+                .env("REDISCLI_AUTH", WRONG),
+        );
         check(format, &wrong, &[3]);
         let wrong = capture(fixture.cachewright("drift").args(["--format", format]).env("PASSWORD", WRONG));
         check(format, &wrong, &[3]);

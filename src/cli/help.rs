@@ -1,0 +1,126 @@
+//! The groups and examples in `--help`. clap has no headings for subcommands, so the list is made here.
+
+use std::fmt::Write as _;
+
+use clap::Command;
+
+/// A command, and examples of its arguments with what each does.
+type Entry = (&'static str, &'static [(&'static str, &'static str)]);
+
+/// The commands of this group share one line.
+const OTHER: &str = "Other commands";
+
+#[rustfmt::skip]
+const GROUPS: &[(&str, &[Entry])] = &[
+    ("Start from what you have", &[
+        ("check", &[
+            ("", "every spec and server below this directory"),
+            ("redis.conf --version 7.2", "one file, for that version"),
+            ("--deny warnings --format github", "in CI"),
+        ]),
+        ("import", &[
+            ("compose.yaml -o cachewright.toml", "from files"),
+            ("--url redis://10.0.1.11 --follow", "from a server and its peers"),
+        ]),
+    ]),
+    ("Write a spec", &[
+        ("init", &[("sentinel", "write cachewright.toml"), ("cluster -o -", "only print it")]),
+        ("design", &[("", "list the use cases"), ("leaderboard --entries 2M", "print a table for the spec")]),
+        ("place", &[("", "show the placement"), ("-o pins.toml", "keep it when hosts come and go")]),
+        ("graph", &[("", "as Mermaid, for a README"), ("--live --format svg", "with current roles and health")]),
+    ]),
+    ("Preview a change", &[
+        ("diff", &[
+            ("", "since the last commit"),
+            ("old.toml new.toml", "between two files"),
+            ("main:shop.toml shop.toml --format markdown", "for a pull request"),
+        ]),
+        ("upgrade", &[("--to 8.2", "only show it"), ("sessions --to valkey-9.1 --write", "also edit the spec")]),
+        ("up", &[("", "start the servers of cachewright.toml"), ("shop.toml", "or those of another spec")]),
+        ("down", &[("", "stop the servers of cachewright.toml")]),
+    ]),
+    ("Deploy", &[
+        ("apply", &[
+            ("--dry-run", "only show the plan"),
+            ("--local", "rehearse on the servers of `up`"),
+            ("sessions --yes --allow eviction", "one deployment, in CI"),
+        ]),
+        ("render", &[
+            ("-o out", "write all files"),
+            ("-o out --check", "are they up to date?"),
+            ("sessions/cache-a1/redis.conf", "print one file"),
+        ]),
+        ("failover", &[("sessions", "to the best replica"), ("sessions --to cache-b1", "to this one")]),
+    ]),
+    ("Watch running servers", &[
+        ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs")]),
+        ("analyze", &[("sessions --for 5m", "with a forecast of the hit rate"), ("--url redis://127.0.0.1", "without a spec")]),
+    ]),
+    ("Look up", &[
+        ("explain", &[
+            ("open-server", "a rule"),
+            ("failover-abort-not-elected", "an error, or a whole log line"),
+            ("secrets", "a page of the documentation"),
+        ]),
+        ("catalog", &[("maxmemory-policy", "a setting"), ("@dangerous --version 7.2", "an ACL category")]),
+        ("why", &[("sessions/cache-a1 maxmemory", "one setting"), ("sessions/cache-a1", "all that are set")]),
+    ]),
+    (OTHER, &[
+        ("learn", &[("/usr/bin/redis-server -o facts.toml", "from a binary"), ("--url 127.0.0.1:6379", "from a server")]),
+        ("mcp", &[("", "for the specs in this directory"), ("--live shop.toml", "also with `drift` and `analyze`")]),
+        ("schema", &[("-o spec.schema.json", "write it beside the spec")]),
+        ("completions", &[("bash", "load it with `source <(…)`")]),
+        ("man", &[("-o man1", "write all pages")]),
+    ]),
+];
+
+pub(super) fn add_to(mut root: Command) -> Command {
+    let style = *root.get_styles().get_header();
+    let heading = |text: &str| format!("{style}{text}:{style:#}");
+    let mut list = String::new();
+    // Writing to a String cannot fail.
+    for (group, entries) in GROUPS {
+        let _ = write!(list, "\n{}\n", heading(group));
+        for (name, examples) in *entries {
+            let about = root.find_subcommand(name).and_then(Command::get_about);
+            if let Some(about) = about.filter(|_| *group != OTHER) {
+                let _ = writeln!(list, "  {name:<10}{about}");
+            }
+            let mut text = heading("Examples");
+            for (arguments, effect) in *examples {
+                let _ = write!(text, "\n  {:<56}  # {effect}", format!("cachewright {name} {arguments}"));
+            }
+            root = root.mut_subcommand(name, |command| command.after_help(text));
+        }
+        if *group == OTHER {
+            let _ =
+                writeln!(list, "  {}", entries.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", "));
+        }
+    }
+    let options = heading("Options");
+    root.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{list}\n{options}\n{{options}}{{after-help}}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::GROUPS;
+    use crate::cli::args::{command, with_default_spec};
+
+    #[test]
+    fn every_command_has_a_group_and_examples_that_parse() {
+        let entries = || GROUPS.iter().flat_map(|(_, entries)| *entries);
+        assert_eq!(entries().count(), command().get_subcommands().count());
+        for (name, examples) in entries() {
+            assert!(!examples.is_empty(), "{name}");
+            for (arguments, _) in *examples {
+                let words = ["cachewright", name].into_iter().chain(arguments.split_whitespace());
+                let args = with_default_spec(words.map(Into::into).collect());
+                command()
+                    .try_get_matches_from(args)
+                    .unwrap_or_else(|error| panic!("{name} {arguments}: {error}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! The lists of pages in the documentation site.
+
+use std::fmt::Write as _;
+
+use anyhow::Result;
+use cachewright::diagnostic::Rule;
+use cachewright::servers::errors::PAGES;
+
+use super::GeneratedFile;
+use crate::read;
+
+/// In docs/SUMMARY.md, the lines that the lists of pages follow.
+const RULES: &str = "- [Rules](rules/README.md)\n";
+const ERRORS: &str = "- [Errors and log lines](errors/README.md)\n";
+
+pub(super) fn generate() -> Result<[GeneratedFile; 2]> {
+    let mut summary = String::new();
+    let old = read("docs/SUMMARY.md")?;
+    for line in old.split_inclusive('\n').filter(|line| !line.starts_with("  - ")) {
+        summary.push_str(line);
+        let (dir, names): (_, Vec<&str>) = match line {
+            RULES => ("rules", Rule::all().map(|rule| rule.name).collect()),
+            ERRORS => ("errors", PAGES.iter().map(|(name, _)| *name).collect()),
+            _ => continue,
+        };
+        for name in names {
+            writeln!(summary, "  - [{name}]({dir}/{name}.md)")?;
+        }
+    }
+    let mut errors = "| name | meaning |\n|---|---|\n".to_owned();
+    for (name, page) in PAGES {
+        writeln!(errors, "| [{name}]({name}.md) | {} |", page.lines().nth(2).unwrap_or_default())?;
+    }
+    Ok([
+        GeneratedFile::new("docs/SUMMARY.md", summary),
+        GeneratedFile::below_marker("docs/errors/README.md", &errors)?,
+    ])
+}
