@@ -217,7 +217,7 @@ impl Drop for Tmpfs {
 #[ignore = "needs root: run scripts/test --hosts"]
 fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let workspace = Workspace::new();
-    let tmpfs = Tmpfs::mount(&workspace.path("small"), "256k");
+    let tmpfs = Tmpfs::mount(&workspace.path("small"), "512k");
     let out = tmpfs.mount_point.join("out");
     let render = |spec: &Path| capture(cachewright().arg("render").arg(spec).arg("-o").arg(&out));
     let first_spec = workspace.write_file("one.toml", &spec(4, 10));

@@ -65,7 +65,7 @@ pub(crate) fn drift_with_host_files(
 ) -> BTreeMap<String, Result<Vec<Change>, String>> {
     let secrets = Passwords::default();
     let login = options.login.as_ref().map(|(user, password)| LoginOverride {
-        user: user.clone(),
+        user: Some(user.as_deref().unwrap_or("default").to_owned()),
         password: Some(Sensitive(password.clone().into_bytes())),
         for_sentinels: false,
     });
