@@ -77,11 +77,16 @@ impl MeasuredNode<'_> {
         if let NodeState::Server(state) = &self.last_reading.state { Some(state) } else { None }
     }
 
+    /// Whether the spec has it on a managed service, where it stands for the whole deployment and CONFIG is blocked.
+    pub(crate) fn is_managed(&self) -> bool {
+        self.spec_node.is_some_and(|node| node.platform().is_managed())
+    }
+
     /// Failed requests that the rules depend on, each with the ACL permission that it needs.
     pub(crate) fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
         let all = match &self.last_reading.state {
             NodeState::Server(state) => vec![
-                ("config|get", state.settings.as_ref().err()),
+                ("config|get", state.settings.as_ref().err().filter(|_| !self.is_managed())),
                 ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
                 ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
             ],

@@ -155,7 +155,18 @@ impl<'a> Fleet<'a> {
                     .map(|address| address.ip().to_string())
                     .collect()
             };
-            self.addresses.insert(name.clone(), found.unwrap_or_else(here));
+            let mut found = found.unwrap_or_else(here);
+            if found.is_empty() {
+                // Only a container's own network knows its name. A loopback address would be a tunnel.
+                let overrides = self.access.address_overrides.iter();
+                let own = overrides
+                    .filter(|(declared, _)| declared.rsplit_once(':').is_some_and(|(host, _)| host == name));
+                let addresses = own.filter_map(|(_, via)| via.host.parse::<IpAddr>().ok());
+                found.extend(
+                    addresses.filter(|address| !address.is_loopback()).map(|address| address.to_string()),
+                );
+            }
+            self.addresses.insert(name.clone(), found);
         }
     }
 

@@ -8,6 +8,7 @@ mod expected;
 mod files;
 mod group;
 mod hazards;
+pub(crate) mod managed;
 mod memcached;
 mod order;
 pub(crate) mod output;
@@ -132,7 +133,9 @@ fn compare_node(
         (AnyNode::Server(deployment, node), NodeState::Server(reported))
             if !reported.identity.is_sentinel =>
         {
-            Ok(server::compare(deployment, node, reported, secrets))
+            let compare =
+                if deployment.managed.is_some() { managed::compare_endpoint } else { server::compare };
+            Ok(compare(deployment, node, reported, secrets))
         }
         (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
             Ok(sentinel::compare(model, set, node, reported, secrets))

@@ -3,7 +3,7 @@
 use super::hazards::ENABLE_AOF_FIRST;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use crate::live::NodeState;
-use crate::model::AnyNode;
+use crate::model::{AnyNode, Topology};
 use crate::render::client_files;
 
 /// Puts the changes of a server into an order in which each can be made. `state` is the server as it runs now.
@@ -67,7 +67,11 @@ fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static s
             let saves = settings.get("appendonly") == Some(b"yes")
                 || settings.get("save").is_none_or(|save| !save.is_empty());
             let has_replicas = matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas());
-            (!saves).then_some(if has_replicas {
+            // A container hands over to a replica before it stops.
+            let hands_over = has_replicas
+                && node.platform().has_containers()
+                && !matches!(node, AnyNode::Server(deployment, _) if matches!(deployment.topology, Topology::Replicated { .. }));
+            (!saves && !hands_over).then_some(if has_replicas {
                 "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first"
             } else {
                 "this server saves nothing, so it comes back empty"

@@ -6,8 +6,9 @@ use crate::model::{Deployment, Node};
 use crate::servers::catalog::Target;
 
 use super::secrets::SecretCache;
+use super::settings::SettingsComparison;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
-use super::{serving, settings, users};
+use super::{serving, users};
 
 /// The password of the default user.
 const REQUIREPASS: &str = "requirepass";
@@ -23,16 +24,28 @@ pub(super) fn compare(
     let mut changes = Vec::new();
     changes.extend(compare_version(identity, &deployment.target, deployment.version_span));
     changes.extend(serving::compare(server));
-    match &server.settings {
-        Ok(printed) => {
-            settings::SettingsComparison { deployment, node, identity, secrets }
-                .compare(printed, &mut changes);
+    SettingsComparison { deployment, node, identity, secrets }
+        .compare(&server.known_settings(), &mut changes);
+    if let Some(reason) = server.hidden_settings_reason() {
+        changes.retain(|change| {
+            change.class != ChangeClass::Unreadable || !matches!(change.subject, Subject::Setting(_))
+        });
+        if server.settings.is_err() {
+            changes
+                .iter_mut()
+                .filter(|change| matches!(change.subject, Subject::Setting(_)))
+                .for_each(|change| change.action = None);
         }
-        Err(error) => {
-            let subject = Subject::Setting("*".to_owned());
-            changes.push(Change::unreadable(subject, format!("CONFIG GET: {error}")));
-        }
+        changes.push(Change::unreadable(
+            Subject::Setting("*".to_owned()),
+            format!("CONFIG GET: {reason}; only what the server shows was compared"),
+        ));
     }
+    // container.sh sets it at each start.
+    changes.retain(|change| {
+        !(deployment.platform().has_containers()
+            && change.subject == Subject::Setting("cluster-announce-ip".to_owned()))
+    });
     // A running server checks each of the two files against the other one that it already has.
     let is_setting =
         |change: &Change, name: &str| matches!(&change.subject, Subject::Setting(own) if own == name);

@@ -11,6 +11,8 @@ use crate::spec::SecretRef;
 pub enum Subject {
     /// Whether there is a server at all.
     Server,
+    /// The deployment cannot be changed, only created anew.
+    Replacement,
     /// The engine or the version of the server.
     Version,
     /// Whether it serves clients.
@@ -35,7 +37,7 @@ pub enum Subject {
     Password(String),
     /// The default of a setting, which differs between versions.
     Default(String),
-    /// A part of the container or unit, such as its memory limit.
+    /// A part of the container, unit or managed cache, such as its memory limit.
     Runtime(&'static str),
     Data,
     /// A file that the server does not read itself.
@@ -53,6 +55,7 @@ impl Subject {
     pub fn name(&self) -> Option<&str> {
         match self {
             Subject::Server
+            | Subject::Replacement
             | Subject::Topology
             | Subject::Data
             | Subject::Version
@@ -88,6 +91,7 @@ impl fmt::Display for Subject {
             Subject::User(name) => write!(f, "user {name}"),
             Subject::Password(name) => write!(f, "password of {name}"),
             Subject::Server
+            | Subject::Replacement
             | Subject::Topology
             | Subject::Data
             | Subject::Version

@@ -486,7 +486,9 @@ fn may_revoke_access(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &E
 
 /// Returns each user with its rules or a parse error, and a reason if the list may be incomplete.
 #[expect(clippy::type_complexity, reason = "the only caller destructures it")]
-fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Option<String>) {
+pub(super) fn parse_acl_list(
+    lines: &[Vec<u8>],
+) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Option<String>) {
     let file = AclFile::parse(lines.join(&b'\n'));
     let invalid_lines = file.errors().count();
     let users: Vec<_> = file
@@ -516,7 +518,7 @@ pub(super) fn channels_open(acl_pubsub_default: Option<&Setting>, identity: &Ide
 }
 
 /// Rules as text, without passwords.
-fn display_rules(rules: &[AclRule]) -> String {
+pub(super) fn display_rules(rules: &[AclRule]) -> String {
     let words = rules.iter().filter(|rule| !is_password(rule)).filter_map(rule_text);
     words.collect::<Vec<_>>().join(" ")
 }

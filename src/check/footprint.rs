@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::failover::{can_be_primary, replication_groups};
 use crate::diagnostic::{Span, Spanned};
-use crate::model::{Deployment, HostId, Memcached, Model, Node, NodeGroup, SentinelSet};
+use crate::model::{Deployment, Host, HostId, Memcached, Model, Node, NodeGroup, SentinelSet};
 use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::option;
 use crate::servers::value::{Value, format_size_rounded};
@@ -178,7 +178,19 @@ impl<'m> Footprint<'m> {
 /// Every machine with declared memory, in the order of its hosts. Deployments that could not be read completely are
 /// left out; the result is still a valid lower bound.
 pub(super) fn footprints(model: &Model) -> Vec<Footprint<'_>> {
-    let mut machines = empty_footprints(model);
+    estimate(model, empty_footprints(model, |host| Some(host.spec.memory?.map(|size| size.0))))
+}
+
+/// How many bytes each container may need at its peak. A server without a limit is left out.
+pub(crate) fn container_memory(model: &Model) -> BTreeMap<HostId, u64> {
+    let unlimited =
+        |host: &Host| host.platform.has_containers().then_some(Spanned::new(u64::MAX, host.name.span));
+    let footprints = estimate(model, empty_footprints(model, unlimited)).into_iter();
+    let limited = footprints.filter(|footprint| footprint.unlimited_deployments.is_empty());
+    limited.map(|footprint| (footprint.host, footprint.sum(|_| true))).collect()
+}
+
+fn estimate<'m>(model: &'m Model, mut machines: FootprintsByAddress<'m>) -> Vec<Footprint<'m>> {
     if machines.is_empty() {
         return Vec::new();
     }
@@ -199,11 +211,10 @@ pub(super) fn footprints(model: &Model) -> Vec<Footprint<'_>> {
 type FootprintsByAddress<'m> = BTreeMap<&'m str, Footprint<'m>>;
 
 /// The machines with declared memory. If hosts with the same address differ, the larger number counts.
-fn empty_footprints(model: &Model) -> FootprintsByAddress<'_> {
+fn empty_footprints(model: &Model, memory: fn(&Host) -> Option<Spanned<u64>>) -> FootprintsByAddress<'_> {
     let mut machines: FootprintsByAddress<'_> = BTreeMap::new();
     for (index, host) in model.hosts.iter().enumerate() {
-        let Some(memory) = host.spec.memory else { continue };
-        let (id, memory) = (HostId(index), memory.map(|size| size.0));
+        let (id, Some(memory)) = (HostId(index), memory(host)) else { continue };
         let new = Footprint {
             host_memory: memory,
             host: id,

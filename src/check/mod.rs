@@ -9,11 +9,13 @@ mod footprint;
 mod lints;
 mod memcached;
 mod nodes;
+mod platform;
 pub(crate) mod rules;
 mod runtime;
 mod threshold;
 
 pub(crate) use example::Example;
+pub(crate) use footprint::container_memory;
 pub(crate) use lints::{apply_lints, lint_level};
 
 use crate::diagnostic::{Diagnostics, Rule};
@@ -52,6 +54,7 @@ pub(crate) fn check_where(model: &Model, applies: impl Fn(&Rule) -> bool) -> Dia
     for check in inventory::iter::<Check>().filter(|check| applies(check.rule)) {
         (check.run)(model, &mut diagnostics);
     }
+    diagnostics.retain_mut(|diagnostic| platform::applies(model, diagnostic));
     diagnostics
 }
 

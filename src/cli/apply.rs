@@ -18,9 +18,12 @@ use crate::apply::{Error, Fleet, Options, Run};
 use crate::change::Risk;
 use crate::diagnostic::pluralize;
 use crate::live::select;
+use crate::model::AnyNode;
 use crate::plan::{Goal, Operation, plan};
+use crate::render::Artifact;
 use crate::report;
 use crate::servers::value::parse_duration;
+use crate::spec::Platform;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ApplyArgs {
@@ -163,12 +166,37 @@ fn try_run(
     output: &mut Output,
 ) -> Result<Exit, String> {
     let model = &spec.model;
-    let (selected, secrets) = (select::nodes_with_sentinels(model, selectors)?, spec.secrets()?);
-    let access = access(&args.access, spec, &selected, &secrets)?;
+    let is_reachable = |node: &AnyNode<'_>| {
+        node.platform() == Platform::Hosts || args.no_ssh && node.platform().has_containers()
+    };
+    let (selected, others): (Vec<_>, Vec<_>) =
+        select::nodes_with_sentinels(model, selectors)?.into_iter().partition(is_reachable);
     let rendered = match spec.render(output) {
         Ok(rendered) => rendered,
         Err(exit) => return Ok(exit),
     };
+    let exit = if selected.is_empty() {
+        Exit::Clean
+    } else {
+        run_on_hosts(spec, &selected, &rendered, args, goal, output)?
+    };
+    if others.is_empty() {
+        return Ok(exit);
+    }
+    output.eprint(report::platform_commands::render(model, &others, &rendered, spec.path()));
+    Ok(exit.most_severe(Exit::Unchecked))
+}
+
+fn run_on_hosts(
+    spec: &LoadedSpec,
+    selected: &[AnyNode<'_>],
+    rendered: &[Artifact],
+    args: &RunArgs,
+    goal: ChooseGoal<'_>,
+    output: &mut Output,
+) -> Result<Exit, String> {
+    let (model, secrets) = (&spec.model, spec.secrets()?);
+    let access = access(&args.access, spec, selected, &secrets)?;
     let ssh = Ssh { spec: &model.name, config: args.ssh_config.as_deref(), takes_lock: !args.dry_run };
     let connect = |name: &str, address: &str, may_prompt: bool| match &spec.local {
         Some(local) => Ok(local.host(address)),
@@ -176,12 +204,11 @@ fn try_run(
     };
     let lock = spec.local.as_ref().filter(|_| !args.dry_run).map(LocalFleet::lock).transpose();
     let connector = (!args.no_ssh).then_some(&connect as &Connector<'_>);
-    let (_lock, mut fleet) = match lock
-        .and_then(|lock| Ok((lock, Fleet::open(model, &rendered, &selected, &access, connector)?)))
-    {
-        Ok(opened) => opened,
-        Err(error) => return Ok(fail(&error, output)),
-    };
+    let (_lock, mut fleet) =
+        match lock.and_then(|lock| Ok((lock, Fleet::open(model, rendered, selected, &access, connector)?))) {
+            Ok(opened) => opened,
+            Err(error) => return Ok(fail(&error, output)),
+        };
     let options = Options { goal: goal(&fleet)?, allowed: args.allow.clone(), wait: args.wait };
     Ok(if args.dry_run {
         dry_run(&fleet, &options.goal, args, output)

@@ -15,11 +15,16 @@ use super::output::Output;
 use super::progress::Progress;
 use super::spec::LoadedSpec;
 use crate::change::DriftTotals;
+use crate::import::stack_from_account;
+use crate::live::redis_cloud::{API_TIMEOUT, CloudClient};
 use crate::live::select;
+use crate::model::AnyNode;
 use crate::pipeline::clock::today;
-use crate::pipeline::drift::{DriftOptions, detect};
+use crate::pipeline::drift::{DriftOptions, ServiceReport, detect};
+use crate::pipeline::input::read_stack;
 use crate::report;
 use crate::report::drift::{AppliedBaseline, DriftReport, HumanOptions, LiveFormat};
+use crate::spec::Platform;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
@@ -57,6 +62,10 @@ pub(super) struct DriftArgs {
     /// has not been rolled out, needs a restart, or would be lost at the next one
     #[arg(long, value_name = "DIR", value_parser = super::args::direct_path)]
     files: Option<PathBuf>,
+
+    /// For ElastiCache: a file or directory with the output of `aws elasticache describe-*`. Can be repeated
+    #[arg(long, value_name = "PATH")]
+    aws: Vec<PathBuf>,
 
     /// Check the servers that `up` has started on this machine
     #[arg(long)]
@@ -97,7 +106,9 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
     }
     let baseline = baseline::read(args, output)?;
     let queried_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let services = read_services(args, &selected)?;
     let drift_options = DriftOptions {
+        services: &services,
         host_files_dir: args.files.as_deref(),
         baseline: baseline.as_ref().map(|(_, baseline)| baseline),
         today: today(),
@@ -136,6 +147,22 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
     }
     output.eprint(report::drift::warnings(&report));
     Ok(args.exit.adjust(exit_code_for_totals(&totals)))
+}
+
+/// Reads the managed services that the selected nodes are on, if there are files or keys for them.
+fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> Result<Vec<ServiceReport>, String> {
+    let mut services = Vec::new();
+    if !args.aws.is_empty() {
+        let stack = read_stack(&args.aws, args.file_access.policy())?;
+        services.push(ServiceReport { platform: Platform::Elasticache, caches: Ok(stack) });
+    }
+    if selected.iter().any(|node| node.platform() == Platform::RedisCloud)
+        && let Some(client) = CloudClient::from_environment(API_TIMEOUT)?
+    {
+        let caches = client.account().map(|account| stack_from_account(&account));
+        services.push(ServiceReport { platform: Platform::RedisCloud, caches });
+    }
+    Ok(services)
 }
 
 fn exit_code_for_totals(totals: &DriftTotals) -> Exit {

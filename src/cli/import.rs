@@ -9,10 +9,11 @@ use super::output::Output;
 use super::url::ServerUrl;
 use crate::diagnostic::pluralize;
 use crate::files::{check_can_create, write_atomic, write_secrets};
-use crate::import::Stack;
+use crate::import::{Stack, stack_from_account};
+use crate::live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
 use crate::live::{Address, Credentials, TlsClient};
 use crate::pipeline::clock::today;
-use crate::pipeline::import::{Severity, import};
+use crate::pipeline::import::{Note, Severity, import, import_caches};
 use crate::pipeline::input::read_stack;
 use crate::pipeline::live_import::LiveImport;
 use crate::report::table::TextTable;
@@ -20,9 +21,9 @@ use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ImportArgs {
-    /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), manifests of Kubernetes or compose files;
-    /// `-` reads standard input
-    #[arg(required_unless_present = "url", value_name = "FILE")]
+    /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), manifests of Kubernetes, compose files,
+    /// Terraform, or the output of `aws elasticache describe-*`; `-` reads standard input
+    #[arg(required_unless_present_any = ["url", "redis_cloud"], value_name = "FILE")]
     files: Vec<PathBuf>,
 
     /// Write to this file, which must not exist, instead of standard output
@@ -47,6 +48,10 @@ pub(super) struct ImportArgs {
     /// Read a running server: `redis://HOST:PORT`, `rediss://` for TLS, or `memcached://`. Can be repeated
     #[arg(long, value_name = "URL", help_heading = "Connections")]
     url: Vec<ServerUrl>,
+
+    /// Read all databases of the Redis Cloud account whose keys are in `REDIS_CLOUD_API_KEY` and `REDIS_CLOUD_API_SECRET`
+    #[arg(long, conflicts_with_all = ["files", "url"], help_heading = "Connections")]
+    redis_cloud: bool,
 
     /// Also read the replicas, cluster nodes and sentinels that the servers report
     #[arg(long, requires = "url", help_heading = "Connections")]
@@ -74,11 +79,28 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     }
     let mut stack = read_stack(&args.files, args.file_access.policy())?;
     let exit = if args.url.is_empty() { Exit::Clean } else { read_live(args, &mut stack, output)? };
-    if stack.servers.is_empty() {
-        return Err("no server could be read".to_owned());
+    if args.redis_cloud {
+        let client = CloudClient::from_environment(API_TIMEOUT)?
+            .ok_or(format!("set {KEY_VARIABLE} and {SECRET_VARIABLE}"))?;
+        match client.account() {
+            Ok(account) => stack = stack_from_account(&account),
+            Err(error) => {
+                output.eprint(format!("error: {error}\n"));
+                return Ok(Exit::Unchecked);
+            }
+        }
     }
     let name = args.out.as_deref().and_then(|path| path.file_stem()).map(|name| name.to_string_lossy());
-    let imported = import(name.as_deref().unwrap_or("imported"), &stack, args.release, today())?;
+    let name = name.as_deref().unwrap_or("imported");
+    if stack.servers.is_empty() {
+        if !stack.caches.iter().any(|cache| cache.is_server) {
+            return Err("no server could be read".to_owned());
+        }
+        let imported = import_caches(name, &stack, today());
+        let exit = exit.most_severe(print_notes(&imported.notes, output));
+        return write_spec(args, &imported.text, imported.variables.iter().map(String::as_str), exit, output);
+    }
+    let imported = import(name, &stack, args.release, today())?;
     if args.report {
         let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
@@ -90,14 +112,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         }
         output.eprint(table.render(output.terminal_width()));
     }
-    for note in &imported.notes {
-        output.eprint(format!("{note}\n"));
-    }
-    let exit = exit.most_severe(match imported.severity() {
-        Severity::Warning => Exit::Clean,
-        Severity::Error => Exit::Findings,
-        Severity::Unknown => Exit::Unchecked,
-    });
+    let exit = exit.most_severe(print_notes(&imported.notes, output));
     let mut missing_variables = imported.secrets.names();
     if let Some(path) = &args.secrets {
         let variables: Vec<_> = imported.secrets.variables().collect();
@@ -105,14 +120,33 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
         output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
-    if !missing_variables.is_empty() {
-        output.eprint(format!(
-            "the servers need these variables: {}\n",
-            Vec::from_iter(missing_variables).join(", ")
-        ));
+    write_spec(args, &imported.text, missing_variables.into_iter(), exit, output)
+}
+
+fn print_notes(notes: &[Note], output: &mut Output) -> Exit {
+    for note in notes {
+        output.eprint(format!("{note}\n"));
     }
-    let Some(path) = &args.out else { return Ok(exit.most_severe(output.print_file(&imported.text))) };
-    write_atomic(path, imported.text.as_bytes(), 0o644)?;
+    match notes.last().map(|note| note.severity) {
+        None | Some(Severity::Warning) => Exit::Clean,
+        Some(Severity::Error) => Exit::Findings,
+        Some(Severity::Unknown) => Exit::Unchecked,
+    }
+}
+
+fn write_spec<'v>(
+    args: &ImportArgs,
+    text: &str,
+    variables: impl Iterator<Item = &'v str>,
+    exit: Exit,
+    output: &mut Output,
+) -> Result<Exit, String> {
+    let variables = Vec::from_iter(variables);
+    if !variables.is_empty() {
+        output.eprint(format!("the servers need these variables: {}\n", variables.join(", ")));
+    }
+    let Some(path) = &args.out else { return Ok(exit.most_severe(output.print_file(text))) };
+    write_atomic(path, text.as_bytes(), 0o644)?;
     output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
     Ok(exit)
 }

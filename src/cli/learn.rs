@@ -7,8 +7,9 @@ use super::exit::Exit;
 use super::output::Output;
 use super::url::ServerUrl;
 use crate::diagnostic::pluralize;
-use crate::files::{check_can_overwrite, write_atomic};
-use crate::learn::{FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server};
+use crate::files::{check_can_overwrite, read_cli_file, write_atomic};
+use crate::import::engine_defaults;
+use crate::learn::{FACTS_FILE_HEADER, elasticache_file, facts_file, learn_from_binary, learn_from_server};
 use crate::live::redis::Credentials;
 use crate::live::{Address, Protocol};
 use crate::servers::catalog::{FactChanges, LearnedFacts};
@@ -16,12 +17,20 @@ use crate::servers::catalog::{FactChanges, LearnedFacts};
 #[derive(Debug, clap::Args)]
 pub(super) struct LearnArgs {
     /// The server's binary, such as /usr/bin/redis-server
-    #[arg(value_name = "BINARY", required_unless_present = "url")]
+    #[arg(value_name = "BINARY", required_unless_present_any = ["url", "aws"])]
     binary: Option<PathBuf>,
 
     /// Ask a running server instead: `redis://HOST:PORT`
     #[arg(long, value_name = "URL", conflicts_with_all = ["binary", "arguments"])]
     url: Option<ServerUrl>,
+
+    /// Read the output of `aws elasticache describe-engine-default-parameters` instead
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["binary", "arguments", "url"])]
+    aws: Option<PathBuf>,
+
+    /// The family that it describes, such as `valkey8`, if it does not say so
+    #[arg(long, value_name = "FAMILY", requires = "aws")]
+    family: Option<String>,
 
     /// Write to this file, for `facts` in a spec, instead of standard output
     #[arg(short, long = "out", value_name = "FILE")]
@@ -37,6 +46,22 @@ pub(super) struct LearnArgs {
 }
 
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
+    if let Some(path) = &args.aws {
+        let text = read_cli_file(path).map_err(|error| error.to_string());
+        return match text
+            .and_then(|text| engine_defaults(&String::from_utf8_lossy(&text), args.family.as_deref()))
+        {
+            Ok((version, parameters)) => {
+                let summary = format!(
+                    "ElastiCache, family {}: {}",
+                    version.family,
+                    pluralize(parameters.len(), "parameter")
+                );
+                write(args, &elasticache_file(version, &parameters), &summary, output)
+            }
+            Err(error) => output.usage_error(&format!("cannot read {}: {error}", path.display())),
+        };
+    }
     let (name, learned) = match &args.url {
         Some(url) if url.address.protocol == Protocol::Memcached || url.has_tls => {
             return output.usage_error("`learn` supports Redis and Valkey without TLS");
@@ -62,9 +87,12 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
             return Exit::Unchecked;
         }
     };
-    let text = facts_file(&learned);
+    write(args, &facts_file(&learned), &summary(&learned), output)
+}
+
+fn write(args: &LearnArgs, text: &str, summary: &str, output: &mut Output) -> Exit {
     match &args.out {
-        None => output.print_verbatim(&text),
+        None => output.print_verbatim(text),
         Some(path) => {
             let is_generated = |old: &[u8]| old.starts_with(FACTS_FILE_HEADER.as_bytes());
             let written = check_can_overwrite(path, is_generated)
@@ -74,7 +102,7 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
             }
         }
     }
-    output.eprint(format!("{}\n", summary(&learned)));
+    output.eprint(format!("{summary}\n"));
     Exit::Clean
 }
 

@@ -113,6 +113,10 @@ impl LoadedSpec {
         exit
     }
 
+    pub(super) fn path(&self) -> &Path {
+        self.input.name()
+    }
+
     pub(super) fn secrets(&self) -> Result<LocalSecrets, String> {
         self.local
             .as_ref()

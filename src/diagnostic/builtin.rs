@@ -172,6 +172,10 @@ declare_rule! {
     "unsupported-format", group: Language, level: Error, enabled: Always, needs: Spec
 }
 declare_rule! {
+    UNSUPPORTED_ON_PLATFORM,
+    "unsupported-on-platform", group: Topology, level: Error, enabled: Always, needs: Settings
+}
+declare_rule! {
     UNSUPPORTED_VERSION,
     "unsupported-version", group: Language, level: Error, enabled: Always, needs: Spec
 }
@@ -194,6 +198,10 @@ declare_rule! {
 declare_rule! {
     UNUSED_TEMPLATE,
     "unused-template", group: Templates, level: Warning, enabled: ByDefault, needs: Spec
+}
+declare_rule! {
+    UNVERIFIED_ON_PLATFORM,
+    "unverified-on-platform", group: Settings, level: Warning, enabled: ByDefault, needs: Settings
 }
 declare_rule! {
     UNVERIFIED_VERSION,

@@ -104,6 +104,8 @@ pub enum Syntax {
     ServerFlags,
     /// `-t 4`
     MemcachedFlags,
+    /// `name = "hz"` and `value = "10"`, for a `parameter` block
+    Terraform,
 }
 
 /// How and where an existing server gets its settings.

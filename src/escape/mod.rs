@@ -27,6 +27,20 @@ pub(crate) fn json(serialized: &str) -> String {
     escaped
 }
 
+/// A quoted string of Terraform that is not a template.
+pub(crate) fn hcl(text: &str) -> String {
+    let escape = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        _ if c.is_control() || terminal::control_symbol(c).is_some() => format!("\\u{:04x}", u32::from(c)),
+        _ => c.to_string(),
+    };
+    // `$${` would not do after another `$`.
+    format!(
+        "\"{}\"",
+        text.chars().map(escape).collect::<String>().replace("${", "$\\u007b").replace("%{", "%\\u007b")
+    )
+}
+
 /// Text for a `#` comment. It stays on one line, and Python cannot mistake it for an encoding declaration (PEP 263),
 /// which could turn escapes back into line breaks.
 pub(crate) fn comment_text(text: &str) -> String {

@@ -14,6 +14,8 @@ pub enum InputFormat {
     Ansible,
     Dockerfile,
     Systemd,
+    /// Terraform with ElastiCache resources, its plans, and the output of `aws elasticache`.
+    Elasticache,
     /// A server's own file, of any [`ConfigKind`].
     Conf,
 }
@@ -26,6 +28,9 @@ impl InputFormat {
     /// Returns `None` for a spec, and for every file that no reader understands.
     pub fn detect(path: &Path, text: &str) -> Option<Self> {
         let text = text.trim_start_matches('\u{feff}');
+        if super::managed::is_elasticache_input(path, text) {
+            return Some(Self::Elasticache);
+        }
         if UnsupportedFormat::detect(path, text).is_some() {
             return None;
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::format::code_lines;
 use super::process::ClientChanges;
-use super::{ExistingServer, InputFormat, readers};
+use super::{ExistingServer, InputFormat, ManagedCache, readers};
 use crate::diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
 pub(crate) use crate::spec::normalize;
 use crate::spec::{FileReader, MemoryFiles};
@@ -15,6 +15,7 @@ use crate::spec::{FileReader, MemoryFiles};
 pub struct Stack {
     pub sources: Sources,
     pub servers: Vec<ExistingServer>,
+    pub caches: Vec<ManagedCache>,
     /// What the readers found wrong, such as invalid YAML.
     pub diagnostics: Diagnostics,
 }
@@ -78,6 +79,7 @@ pub(crate) struct Loader<'a> {
     pub files: &'a dyn RepositoryFiles,
     pub sources: Sources,
     pub diagnostics: Diagnostics,
+    pub(super) caches: Vec<ManagedCache>,
     /// The work spent on following scripts, which is limited for the whole stack.
     pub(super) script_work: usize,
     /// Collected until all servers of a group are read.
@@ -91,6 +93,7 @@ impl<'a> Loader<'a> {
             files,
             sources: Sources::default(),
             diagnostics: Diagnostics::default(),
+            caches: Vec::new(),
             script_work: 0,
             client_changes: ClientChanges::default(),
             loaded: BTreeMap::new(),
@@ -143,8 +146,12 @@ impl<'a> Loader<'a> {
         }
     }
 
+    pub(crate) fn has_caches(&self) -> bool {
+        !self.caches.is_empty()
+    }
+
     pub(crate) fn finish(self, servers: Vec<ExistingServer>) -> Stack {
-        Stack { sources: self.sources, servers, diagnostics: self.diagnostics }
+        Stack { sources: self.sources, servers, caches: self.caches, diagnostics: self.diagnostics }
     }
 }
 

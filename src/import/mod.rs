@@ -8,6 +8,7 @@
 pub(crate) mod format;
 pub(crate) mod kind;
 mod loader;
+mod managed;
 mod process;
 mod readers;
 mod server;
@@ -21,6 +22,8 @@ pub use format::InputFormat;
 pub use kind::ConfigKind;
 pub use loader::Stack;
 pub(crate) use loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
+pub use managed::ManagedCache;
+pub(crate) use managed::{engine_defaults, is_elasticache_input, stack_from_account};
 pub(crate) use process::shell::is_name_char;
 pub(crate) use readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub(crate) use readers::live::server_from_state;

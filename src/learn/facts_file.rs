@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use crate::escape::string_literal;
+use crate::servers::catalog::managed::{Parameter, ServiceVersion};
 use crate::servers::catalog::{FactChanges, LearnedFacts, minor};
 
 /// Identifies a generated file, which is safe to overwrite.
@@ -22,6 +23,25 @@ pub fn facts_file(learned: &LearnedFacts) -> String {
     );
     write_table(&mut text, "settings", settings, &|fields| fields.clone());
     write_table(&mut text, "commands", commands, &|fields| fields["categories"].clone());
+    text
+}
+
+/// Renders the parameters of a family of ElastiCache. `version` is one of that family.
+pub(crate) fn elasticache_file(version: &ServiceVersion, parameters: &[Parameter]) -> String {
+    let ServiceVersion { engine, version, family, .. } = version;
+    let mut text = format!(
+        "{FACTS_FILE_HEADER} List this file under `facts` in a spec to use these parameters for the family {family}.\n\
+         format = 1\nengine = \"{engine}\"\nversion = \"{version}\"\n"
+    );
+    let entry = |parameter: &Parameter| {
+        let mut fields = serde_json::to_value(parameter)
+            .ok()
+            .and_then(|value| value.as_object().cloned())
+            .unwrap_or_default();
+        fields.retain(|name, value| name != "name" && !value.is_null());
+        (parameter.name.clone(), Some(fields))
+    };
+    write_table(&mut text, "elasticache", &parameters.iter().map(entry).collect(), &|fields| fields.clone());
     text
 }
 

@@ -20,8 +20,8 @@ use crate::live::redis::{Credentials, RedisClient};
 use crate::live::{Address, ClientError, Identity, Protocol};
 use crate::servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
 
-pub(crate) use facts_file::FACTS_FILE_HEADER;
 pub use facts_file::facts_file;
+pub(crate) use facts_file::{FACTS_FILE_HEADER, elasticache_file};
 pub use report::{Aspect, CatalogComparison};
 pub use temp_server::TempServer;
 

@@ -1,6 +1,7 @@
 //! Why a server could not be observed.
 
 use crate::servers::errors;
+use crate::spec::Platform;
 
 /// A failure that affects the whole server, not just one request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,6 +32,11 @@ pub enum Error {
     UnknownServer(String),
     #[error("it cannot be compared: {0}")]
     Unsupported(String),
+    #[error("it is on {}, and the spec has no `managed.endpoint`", .0.title())]
+    NoEndpoint(Platform),
+    /// The API of a managed service failed, or did not report the cache.
+    #[error("{0}")]
+    Service(String),
 }
 
 fn describe_names(names: &[String]) -> String {
@@ -66,6 +72,8 @@ impl Error {
         match self {
             Error::NoConnection(_)
             | Error::ConnectionLost(_)
+            | Error::NoEndpoint(_)
+            | Error::Service(_)
             | Error::Tls(_)
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,

@@ -138,6 +138,9 @@ pub(crate) fn connect_options(
         if let AnyNode::Memcached(_, node) = node {
             require_ascii_protocol(node)?;
         }
+        if !model.host(node.host()).has_address() {
+            return Err(Error::NoEndpoint(node.platform()));
+        }
         let route = ConnectionDetails::new(model, node, access);
         Ok(ConnectOptions {
             address: route.connect_address(),

@@ -14,6 +14,7 @@ pub mod memcached;
 mod query;
 mod reading;
 pub mod redis;
+pub(crate) mod redis_cloud;
 mod request;
 mod route;
 pub(crate) mod select;
@@ -46,7 +47,7 @@ pub(crate) use sentinel::{PrimaryPeers, SentinelState, observe_sentinel};
 pub(crate) use server_state::{InfoFields, LiveSettings};
 pub use server_state::{ServerState, observe_server};
 pub use tls::TlsSettings;
-pub(crate) use tls::{PeerCertificate, TlsClient};
+pub(crate) use tls::{PeerCertificate, TlsClient, crypto_provider};
 
 /// The connect and reply timeout of the synchronous clients.
 pub const TIMEOUT: Duration = Duration::from_secs(10);

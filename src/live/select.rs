@@ -5,7 +5,9 @@ use crate::model::{AnyNode, Model, SentinelSet};
 
 /// The selected nodes, in spec order. An empty list selects all nodes.
 pub(crate) fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
-    let all: Vec<AnyNode<'m>> = AnyNode::all(model).collect();
+    // A managed service has one address, so its first node stands for all.
+    let is_hidden = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, node) if deployment.managed.is_some() && deployment.nodes[0].id != node.id);
+    let all: Vec<AnyNode<'m>> = AnyNode::all(model).filter(|node| !is_hidden(node)).collect();
     if all.is_empty() {
         return Err("the spec declares no server".to_owned());
     }

@@ -1,5 +1,6 @@
 //! The state of a Redis or Valkey server.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -27,6 +28,48 @@ pub struct ServerState {
     /// `CLUSTER INFO`, if it was requested.
     pub cluster_info: Option<Result<InfoFields, RequestError>>,
     pub certificate: Option<PeerCertificate>,
+}
+
+/// Fields of INFO, and the settings whose values they show.
+const SETTINGS_IN_INFO: [(&str, &str); 7] = [
+    ("aof_enabled", "appendonly"),
+    ("cluster_enabled", "cluster-enabled"),
+    ("configured_hz", "hz"),
+    ("maxclients", "maxclients"),
+    ("maxmemory", "maxmemory"),
+    ("maxmemory_policy", "maxmemory-policy"),
+    ("repl_backlog_size", "repl-backlog-size"),
+];
+/// Every server has these, so one that does not list them hides settings.
+const BASIC_SETTINGS: [&str; 3] = ["maxmemory", "port", "save"];
+
+impl ServerState {
+    /// Why `CONFIG GET` did not return all settings, if it did not.
+    pub(crate) fn hidden_settings_reason(&self) -> Option<String> {
+        match &self.settings {
+            Ok(settings) => BASIC_SETTINGS
+                .iter()
+                .any(|name| settings.get(name).is_none())
+                .then(|| "it shows only some settings".to_owned()),
+            Err(error) => Some(error.to_string()),
+        }
+    }
+
+    /// Those from `CONFIG GET`, completed from INFO if it hides any.
+    pub(crate) fn known_settings(&self) -> Cow<'_, LiveSettings> {
+        if let (Ok(settings), None) = (&self.settings, self.hidden_settings_reason()) {
+            return Cow::Borrowed(settings);
+        }
+        let from_info = SETTINGS_IN_INFO.into_iter().filter_map(|(field, name)| {
+            let value = match (field.ends_with("_enabled"), self.info.get(field)?.as_str()) {
+                (true, "1") => "yes",
+                (true, _) => "no",
+                (false, value) => value,
+            };
+            Some((name.to_owned(), value.as_bytes().to_vec()))
+        });
+        Cow::Owned(from_info.chain(self.settings.clone().unwrap_or_default().0).collect())
+    }
 }
 
 /// Settings as `CONFIG GET` prints them. `Debug` shows only their names.

@@ -44,9 +44,14 @@ pub struct TlsClient {
     name: Option<String>,
 }
 
+#[expect(deprecated, reason = "the alternative, aws-lc, takes minutes to build")]
+pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
+
 impl TlsClient {
     pub fn new(settings: &TlsSettings) -> Result<Self, String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = crypto_provider();
         if settings.skip_name_check && settings.ca_certs.is_none() {
             return Err("`--no-verify-name` needs your own certificate authority, `--cacert FILE`: those of the system \
                         sign certificates for anyone"

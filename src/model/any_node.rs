@@ -2,7 +2,7 @@
 
 use crate::diagnostic::{Owner, Spanned, closest_match};
 use crate::servers::catalog::Target;
-use crate::spec::TlsSpec;
+use crate::spec::{ContainerSpec, Platform, TlsSpec};
 
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
@@ -83,6 +83,39 @@ impl<'m> AnyNode<'m> {
             AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.target,
             AnyNode::Memcached(deployment, _) => &deployment.target,
         }
+    }
+
+    pub fn platform(&self) -> Platform {
+        match self {
+            AnyNode::Server(deployment, _) => deployment.platform(),
+            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.platform(),
+            AnyNode::Memcached(deployment, _) => deployment.platform(),
+        }
+    }
+
+    pub(crate) fn container(&self) -> Option<&'m Spanned<ContainerSpec>> {
+        match self {
+            AnyNode::Server(deployment, _) => deployment.spec.container.as_ref(),
+            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.spec.container.as_ref(),
+            AnyNode::Memcached(deployment, _) => deployment.spec.container.as_ref(),
+        }
+    }
+
+    /// The size of its volume on Kubernetes in bytes. It does not follow from `maxmemory`, because it cannot change.
+    pub(crate) fn volume_size(&self) -> Option<u64> {
+        let default = match self {
+            AnyNode::Server(..) => 10 << 30,
+            AnyNode::Sentinel(..) => 1 << 30,
+            AnyNode::Memcached(..) => return None,
+        };
+        Some(
+            self.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0),
+        )
+    }
+
+    /// The name of its StatefulSet: that of the node, without its number.
+    pub(crate) fn workload(&self) -> &'m str {
+        self.id().0.rsplit_once('-').map_or("", |(workload, _)| workload)
     }
 
     pub(crate) fn service(&self) -> &'m Service {

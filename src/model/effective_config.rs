@@ -195,6 +195,14 @@ impl<'m> EffectiveConfig<'m> {
             Some(SettingValue::Value(value)) => Some(value),
             Some(_) => None,
             None if self.group.may_have_dropped_settings() => None,
+            None if self
+                .group
+                .deployment
+                .and_then(|own| own.managed.as_ref())
+                .is_some_and(|managed| !managed.controls(directive)) =>
+            {
+                None
+            }
             None => self.group.defaults.get(directive),
         }
     }

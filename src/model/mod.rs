@@ -8,6 +8,7 @@ mod expected;
 mod explain;
 mod keyspace;
 mod lower;
+mod managed;
 mod origin;
 pub(crate) mod peers;
 pub(crate) mod placement;
@@ -26,6 +27,8 @@ pub use expected::{ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, l
 pub(crate) use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub(crate) use keyspace::{Application, Grant, Keyspace, Tag, estimate_memory, identifier};
 pub use lower::lower;
+pub(crate) use lower::{ZONES, node_type, service_version};
+pub(crate) use managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property};
 pub use origin::{Derivation, Origin};
 pub(crate) use placement::slots::SLOT_COUNT;
 pub(crate) use service::Service;

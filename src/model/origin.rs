@@ -50,4 +50,6 @@ pub enum Derivation {
     Observer,
     #[strum(to_string = "the TLS table")]
     Tls,
+    #[strum(to_string = "the platform")]
+    Platform,
 }

@@ -9,12 +9,13 @@ use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
 use crate::spec::{
-    HostSpec, Lint, McpSpec, MemcachedSpec, NameMap, PinRole, Purpose, RedisSpec, SecretRef, SentinelsSpec,
-    UserPassword,
+    HostSpec, Lint, McpSpec, MemcachedSpec, NameMap, PinRole, Platform, Purpose, RedisSpec, SecretRef,
+    SentinelsSpec, UserPassword,
 };
 
 use super::artifacts::CustomTemplates;
 use super::keyspace::Keyspace;
+use super::managed::Managed;
 use super::service::Service;
 use super::settings::{Setting, SettingValue, Settings};
 use super::users::{Permissions, evaluate_rules};
@@ -29,6 +30,9 @@ pub struct Model {
     /// Set if the model is several existing servers.
     pub peers: super::peers::Peers,
     pub name: String,
+    /// The Kubernetes namespace.
+    pub namespace: Option<Spanned<String>>,
+    /// The declared ones, and one for each node on another platform.
     pub hosts: Vec<Host>,
     /// Redis and Valkey deployments.
     pub deployments: Vec<Deployment>,
@@ -94,9 +98,18 @@ pub struct Host {
     /// The address that others use: an IP address or a host name.
     pub address: Spanned<String>,
     pub spec: HostSpec,
+    pub platform: Platform,
 }
 
+/// Ends the address of a node that only its managed service can reach. RFC 2606 reserves it.
+pub(super) const NO_ADDRESS_SUFFIX: &str = ".invalid";
+
 impl Host {
+    /// False for the nodes of a managed service, except the one that stands for its `endpoint`.
+    pub(crate) fn has_address(&self) -> bool {
+        !(self.platform.is_managed() && self.address.ends_with(NO_ADDRESS_SUFFIX))
+    }
+
     pub(crate) fn zone(&self) -> Option<&str> {
         self.spec.zone.as_ref().map(|zone| zone.value.as_str())
     }
@@ -161,6 +174,8 @@ pub struct Deployment {
     pub observer: Option<Login>,
     pub tls: Option<Tls>,
     pub service: Service,
+    /// Set on a managed service.
+    pub managed: Option<Managed>,
     pub spec: Arc<RedisSpec>,
     /// The names of directives with invalid values, and of `survives` and `replicas` if they could not be read. Later
     /// rules ignore them.
@@ -168,6 +183,33 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
+
+    /// The user that the scripts in its containers log in as, and the password. `None` if no user fits.
+    pub(crate) fn container_login(&self) -> Option<(Option<&str>, Option<&SecretRef>)> {
+        if let Some(login) = &self.replication {
+            return Some((login.user.as_ref().map(|user| user.value.as_str()), Some(&login.password.value)));
+        }
+        if self.users.is_empty() {
+            return Some((None, self.shared_settings.get("requirepass").and_then(Setting::secret)));
+        }
+        let fits = |user: &&User| {
+            let permissions = self.permissions(user);
+            permissions.enabled
+                && permissions.allows("info", None)
+                && (permissions.nopass || user.plain_password().is_some())
+        };
+        let user = self.admin().filter(|_| !matches!(self.topology, Topology::Standalone)).or_else(|| {
+            self.users
+                .iter()
+                .filter(fits)
+                .min_by_key(|user| (user.derived_from.is_none(), user.name.value != "default"))
+        })?;
+        Some((Some(&user.name.value), user.plain_password()))
+    }
+
     /// Every setting of one node, by name.
     pub fn settings<'d>(&'d self, node: &'d Node) -> impl Iterator<Item = &'d Setting> {
         self.shared_settings.with_overrides(&node.overrides)
@@ -519,6 +561,10 @@ pub struct SentinelSet {
 }
 
 impl SentinelSet {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
+
     /// The output directory of a sentinel set. No deployment may have this name.
     pub fn dir_name(name: &str) -> String {
         format!("sentinels-{name}")
@@ -559,4 +605,10 @@ pub struct Memcached {
     pub invalid_settings: BTreeSet<String>,
     /// Options already reported because memcached would misinterpret their value.
     pub misread_options: BTreeSet<String>,
+}
+
+impl Memcached {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
 }

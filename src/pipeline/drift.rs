@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
-use crate::change::{self, Baseline, DriftContext, HostFileReader, NodeReport};
+use super::existing::managed;
+use crate::change::managed::OldSide;
+use crate::change::{self, Baseline, Change, DriftContext, HostFileReader, NodeReport};
 use crate::check::Checked;
-use crate::diagnostic::Diagnostic;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::files::ConfinedReader;
+use crate::import::Stack;
 use crate::live::{self, ConnectionDetails, FleetAccess};
-use crate::model::{AnyNode, Model};
+use crate::model::{AnyNode, Deployment, Model};
 use crate::plan::{self, Step};
-use crate::spec::Date;
+use crate::spec::{Date, Platform};
 
 #[derive(Clone, Copy)]
 pub(crate) struct DriftOptions<'a> {
@@ -17,6 +20,14 @@ pub(crate) struct DriftOptions<'a> {
     pub(crate) host_files_dir: Option<&'a Path>,
     pub(crate) baseline: Option<&'a Baseline>,
     pub(crate) today: Date,
+    /// What the APIs of managed services report. They are then not asked at their endpoints.
+    pub(crate) services: &'a [ServiceReport],
+}
+
+/// The caches of one platform, or why they could not be read.
+pub(crate) struct ServiceReport {
+    pub(crate) platform: Platform,
+    pub(crate) caches: Result<Stack, String>,
 }
 
 pub(crate) struct Drift<'m> {
@@ -35,10 +46,12 @@ pub(crate) fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
-    DriftOptions { host_files_dir: copies_dir, baseline, today }: DriftOptions<'_>,
+    DriftOptions { host_files_dir: copies_dir, baseline, today, services }: DriftOptions<'_>,
     on_done: impl Fn(),
 ) -> Drift<'m> {
-    let states = live::observe(model, selected, access, on_done);
+    let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());
+    let (reported, queried): (Vec<_>, Vec<_>) = selected.iter().partition(|node| service(node).is_some());
+    let states = live::observe(model, &queried, access, on_done);
     let reader = copies_dir.and_then(|dir| dir.canonicalize().ok()).map(|dir| ConfinedReader::for_dir(&dir));
     let read_copy = |host: &str, path: &str| {
         reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
@@ -47,13 +60,62 @@ pub(crate) fn detect<'m>(
     let context =
         DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
+    let steps = plan::for_drift(model, &states, &nodes);
+    nodes.extend(reported.into_iter().filter_map(|node: AnyNode<'m>| {
+        let AnyNode::Server(deployment, _) = node else { return None };
+        Some(NodeReport {
+            node,
+            outcome: compare_reported(deployment, service(&node)?).map_err(live::Error::Service),
+            accepted: Vec::new(),
+        })
+    }));
     Drift {
-        steps: plan::for_drift(model, &states, &nodes),
+        steps,
         baseline_warnings: baseline
             .map(|baseline| baseline.apply(model, &mut nodes, today))
             .unwrap_or_default(),
         version_warnings: change::version_warnings(model, today, &states),
-        connection_details: selected.iter().map(|node| ConnectionDetails::new(model, node, access)).collect(),
+        connection_details: nodes
+            .iter()
+            .map(|report| ConnectionDetails::new(model, &report.node, access))
+            .collect(),
         nodes,
+    }
+}
+
+fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, String> {
+    let stack = report.caches.as_ref().map_err(Clone::clone)?;
+    let subscription = |deployment: &Deployment| Some(deployment.spec.managed.as_ref()?.subscription?.value);
+    let named = stack
+        .caches
+        .iter()
+        .filter(|cache| cache.is_server && cache.name.eq_ignore_ascii_case(&deployment.name));
+    let lower = |cache| {
+        let mut diagnostics = Diagnostics::default();
+        let found = managed::lower(cache, &stack.sources, &mut diagnostics)
+            .and_then(|mut model| model.deployments.pop());
+        match (found, diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint())) {
+            (Some(found), None) => Ok((cache, found)),
+            (_, error) => Err(format!(
+                "cannot interpret what the service reports: {}",
+                error.map_or("", |error| &error.title)
+            )),
+        }
+    };
+    let mut found = named.map(lower).collect::<Result<Vec<_>, String>>()?;
+    found.retain(|(_, other)| {
+        subscription(deployment).is_none_or(|id| subscription(other).is_none_or(|other| other == id))
+    });
+    match found.as_slice() {
+        [(cache, reported)] => Ok(change::managed::compare(
+            reported,
+            deployment,
+            OldSide::Reported(&|name| cache.is_unknown(name)),
+        )),
+        [] => Err(format!(
+            "{} reports no cache of this name that cachewright can read",
+            report.platform.title()
+        )),
+        _ => Err("several caches have this name; on Redis Cloud, set `managed.subscription`".to_owned()),
     }
 }

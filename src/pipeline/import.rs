@@ -6,6 +6,7 @@
 mod format;
 mod implied;
 mod lines;
+mod managed;
 mod notes;
 mod original;
 mod rendered;
@@ -16,6 +17,7 @@ mod snapshot;
 mod verify;
 
 pub(crate) use lines::LineReport;
+pub(crate) use managed::import_caches;
 pub use notes::{Note, Severity};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,6 +105,10 @@ pub(super) fn import_with_secrets(
         originals.push(original);
     }
     notes.extend(notes::from_readers(stack, &secrets.spans));
+    for cache in stack.caches.iter().filter(|cache| cache.is_server) {
+        let message = format!("`{}` is on a managed service: import its files separately", cache.name.value);
+        notes.push(Note::at(Severity::Unknown, sources, cache.name.span, &message));
+    }
     if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }

@@ -48,11 +48,17 @@ impl Input {
         let found = discover(&self.reader, &paths, &Excludes::default());
         if found.named_specs.is_empty() {
             self.stack = merge_stacks(found, &self.reader, &paths)?;
+            if self.is_spec() {
+                return Err(format!(
+                    "{} describes a managed service: convert it with `cachewright import` first",
+                    self.name.display()
+                ));
+            }
         }
         Ok(self)
     }
 
-    pub(super) fn name(&self) -> &Path {
+    pub(crate) fn name(&self) -> &Path {
         &self.name
     }
 
@@ -107,7 +113,7 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
     for file in &found.unread {
         loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));
     }
-    if servers.is_empty() && !paths.is_empty() {
+    if servers.is_empty() && !loader.has_caches() && !paths.is_empty() {
         let names: Vec<_> =
             paths.iter().map(|path| ConfinedReader::input_name(path).to_string_lossy()).collect();
         let reason = loader.diagnostics.iter().next().map(|diagnostic| format!(": {}", diagnostic.title));

@@ -11,6 +11,7 @@ use crate::change::Diff;
 use crate::model::{AnyNode, Model, Topology};
 use crate::render::{NodeLayout, client_files, start_stamp};
 use crate::servers::catalog::Version;
+use crate::spec::Platform;
 
 /// The first version with `FAILOVER`.
 const HANDOVER_SINCE: Version = Version::new(6, 2, 0);
@@ -18,9 +19,10 @@ const HANDOVER_SINCE: Version = Version::new(6, 2, 0);
 /// The steps that `apply` takes for a diff.
 pub(crate) fn for_diff(old: &Model, new: &Model, diff: &Diff<'_>) -> Vec<Step> {
     let specs = Specs { old, new, old_nodes: by_address(old), new_nodes: by_address(new) };
-    let declared = AnyNode::all(new).map(|node| (node.group_dir(), specs.declared(&node, diff)));
+    let on_hosts = |model| AnyNode::all(model).filter(|node| node.platform() == Platform::Hosts);
+    let declared = on_hosts(new).map(|node| (node.group_dir(), specs.declared(&node, diff)));
     let mut removed: Vec<_> =
-        AnyNode::all(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node))).collect();
+        on_hosts(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node))).collect();
     removed.sort_by_key(AnyNode::id);
     let mut groups: Vec<Group> = Vec::new();
     for (name, member) in declared.chain(removed.iter().map(|node| (node.group_dir(), specs.removed(node)))) {

@@ -40,6 +40,12 @@ pub(crate) struct MeetAddress {
     pub(crate) bus_port: Option<u16>,
 }
 
+impl MeetAddress {
+    pub(super) fn bus(&self) -> u16 {
+        self.bus_port.unwrap_or(self.port.saturating_add(BUS_PORT_OFFSET))
+    }
+}
+
 /// The address at which other cluster nodes reach `node`. The `cluster-announce-*` settings take precedence. If the bus
 /// uses TLS, its default port is based on the TLS port (`clusterInit` in cluster.c).
 pub(crate) fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {

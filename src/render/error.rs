@@ -43,6 +43,8 @@ pub enum RenderErrorKind {
     LiteralSecret { directive: String },
     #[error("`{}` cannot be the name of a file or folder", .name.escape_debug())]
     UnsafeName { name: String },
+    #[error("`{first}` and `{second}` would get the same name here; rename one")]
+    NameConflict { first: String, second: String },
     #[error("two files have this path")]
     DuplicatePath,
     #[error("`{file}` would be a file and a folder; rename the host or deployment")]

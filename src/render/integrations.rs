@@ -28,7 +28,8 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
         AnyNode::Memcached(..) => "memcached",
     };
     for exporter in ["redis", "sentinel", "memcached"] {
-        let nodes = AnyNode::all(model).filter(|node| kind(node) == exporter);
+        let nodes = AnyNode::all(model)
+            .filter(|node| kind(node) == exporter && model.host(node.host()).has_address());
         let targets: Value = nodes.map(|node| scrape_target(model, &node)).collect();
         renderer.add_global(
             &format!("monitoring/{exporter}-targets.json"),

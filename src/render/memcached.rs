@@ -51,6 +51,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             }
             Err(cause) => renderer.add_error(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
         }
+        if deployment.platform().has_containers() {
+            continue;
+        }
         let text = debian_lines(&args).and_then(|options| {
             let data = MemcachedConfContext {
                 spec: &spec,
@@ -102,7 +105,7 @@ pub(super) fn option_value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
 
 /// The command line: one argument per option, sorted by name. Extended (`-o`) options share one argument, which
 /// comes last.
-fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
+pub(super) fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     let mut options: Vec<_> =
         node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
     options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));

@@ -11,12 +11,14 @@ mod bytes;
 mod clients;
 mod cluster_script;
 mod conflicts;
+mod containers;
 mod data;
 mod endpoint;
 mod error;
 #[cfg(test)]
 mod host_tests;
 mod integrations;
+mod managed;
 mod manifest;
 mod memcached;
 mod memcached_unit;
@@ -41,9 +43,11 @@ mod users_acl;
 pub use artifact::{Artifact, InstallPolicy, SecretLocation};
 pub(crate) use bootstrap::client_binary;
 pub use bytes::{Bytes, sha256_hex};
+pub(crate) use containers::{COMPOSE_FILE, image, project_name, workloads};
 pub use data::{RECORDS, RecordDoc};
 pub(crate) use endpoint::{meet_address, port_setting, text_setting};
 pub use error::RenderError;
+pub(crate) use managed::{CLOUD_DIR, dataset_gigabytes, terraform_variable};
 pub(crate) use node_layout::{NodeLayout, client_files, start_stamp};
 pub(crate) use secret::password_hash;
 pub use secret::{Secret, SecretSource};
@@ -55,6 +59,7 @@ pub(crate) use users_acl::password_index;
 use crate::check::Checked;
 use crate::diagnostic::Diagnostics;
 use crate::model::Model;
+use crate::spec::Platform;
 use renderer::Renderer;
 
 /// The path of the manifest, which lists every other file.
@@ -120,21 +125,31 @@ fn render_selected<'a>(
     is_selected: impl Fn(&str) -> bool,
 ) -> Result<Vec<Artifact>, Vec<RenderError>> {
     let mut renderer = Renderer::new(model, options)?;
-    for deployment in model.deployments.iter().filter(|deployment| is_selected(&deployment.name)) {
+    let servers = model.deployments.iter().filter(|deployment| is_selected(&deployment.name));
+    for deployment in servers.filter(|deployment| deployment.managed.is_none()) {
+        renderer.set_platform(deployment.platform());
         server_conf::emit(&mut renderer, deployment);
         users_acl::emit(&mut renderer, deployment);
-        bootstrap::emit(&mut renderer, deployment);
-        unit::emit(&mut renderer, deployment);
+        if deployment.platform() == Platform::Hosts {
+            bootstrap::emit(&mut renderer, deployment);
+            unit::emit(&mut renderer, deployment);
+        }
     }
     for set in model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set))) {
+        renderer.set_platform(set.platform());
         sentinel_conf::emit(&mut renderer, set);
         users_acl::emit_sentinels(&mut renderer, set);
-        unit::emit_sentinels(&mut renderer, set);
+        if set.platform() == Platform::Hosts {
+            unit::emit_sentinels(&mut renderer, set);
+        }
     }
+    renderer.set_platform(Platform::Hosts);
     for deployment in model.memcached.iter().filter(|deployment| is_selected(&deployment.name)) {
         memcached::emit(&mut renderer, deployment);
     }
     sysctl::SysctlFiles::new(model).emit(&mut renderer, &is_selected);
+    containers::emit(&mut renderer, &is_selected);
+    managed::emit(&mut renderer);
     clients::emit(&mut renderer);
     integrations::emit(&mut renderer);
     artifacts::emit(&mut renderer, &is_selected);

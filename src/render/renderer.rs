@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::diagnostic::Span;
 use crate::model::{HostId, Model, NodeId, SentinelSet};
+use crate::spec::Platform;
 
-use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot};
+use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::Bytes;
 use super::error::{RenderError, RenderErrorKind};
 use super::secret::SecretResolver;
@@ -18,6 +19,9 @@ pub(super) struct Renderer<'a> {
     pub(super) templates: BuiltInTemplates,
     pub(super) custom_templates: CustomRenderer<'a>,
     pub(super) secret_resolver: SecretResolver<'a>,
+    secrets: SecretResolver<'a>,
+    /// That of the deployment that is being rendered.
+    platform: Platform,
     files: Vec<Artifact>,
     hosts: Option<NodeHosts<'a>>,
     errors: Vec<RenderError>,
@@ -49,11 +53,23 @@ impl<'a> Renderer<'a> {
             templates: BuiltInTemplates::new().map_err(failed)?,
             custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
             secret_resolver: SecretResolver(options.secrets),
+            secrets: SecretResolver(options.secrets),
+            platform: Platform::Hosts,
             files: Vec::new(),
             hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
             custom_paths: Vec::new(),
             errors: Vec::new(),
         })
+    }
+
+    /// Sets the platform of the following files. Only those for hosts may contain secrets.
+    pub(super) fn set_platform(&mut self, platform: Platform) {
+        self.platform = platform;
+        self.secret_resolver = if platform == Platform::Hosts { self.secrets } else { SecretResolver(None) };
+    }
+
+    pub(super) fn files(&self) -> &[Artifact] {
+        &self.files
     }
 
     /// The path of a file below the output directory.
@@ -86,7 +102,12 @@ impl<'a> Renderer<'a> {
                 return self.add_error(location, RenderErrorKind::UnsafeName { name: name.to_owned() });
             }
         }
-        let mode = if secrets.iter().any(|slot| slot.filled) { PRIVATE_MODE } else { mode };
+        let mode = match secrets.iter().any(|slot| slot.filled) {
+            true => PRIVATE_MODE,
+            // The user of a container is in none of the host's groups.
+            false if self.platform.has_containers() => WORLD_READABLE_MODE,
+            false => mode,
+        };
         self.files.push(Artifact {
             path: self.path(location),
             bytes: bytes.into(),
@@ -169,7 +190,9 @@ impl<'a> NodeHosts<'a> {
     fn new(model: &'a Model) -> Self {
         let mut hosts = BTreeMap::new();
         let mut insert = |dir: &str, node: &'a NodeId, host: HostId| {
-            hosts.insert((dir.to_owned(), node), model.host(host).name.value.as_str());
+            if model.host(host).platform == Platform::Hosts {
+                hosts.insert((dir.to_owned(), node), model.host(host).name.value.as_str());
+            }
         };
         for deployment in &model.deployments {
             deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));

@@ -17,9 +17,9 @@ use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
 use super::unit::service_type;
 
-const SCRIPT: &str = include_str!("../../templates/start.sh");
+pub(super) const SCRIPT: &str = include_str!("../../templates/start.sh");
 
-type Variables = Vec<(&'static str, String)>;
+pub(super) type Variables = Vec<(&'static str, String)>;
 
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
@@ -59,7 +59,10 @@ fn add(
         ),
         Err(error) => renderer.add_error(location("start.vars"), error),
     }
-    renderer.add(location("start.sh"), InstallPolicy::Replace, SCRIPT_MODE, SCRIPT, Vec::new());
+    // Containers share one copy.
+    if !node.platform().has_containers() {
+        renderer.add(location("start.sh"), InstallPolicy::Replace, SCRIPT_MODE, SCRIPT, Vec::new());
+    }
 }
 
 /// `own` ends with `kind`, by which start.sh knows that the file is complete.
@@ -92,19 +95,22 @@ fn vars_file(
     });
     let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
     lines.extend((!names.is_empty()).then(|| format!("take_secrets {}", names.join(" "))));
-    for (name, value) in common.into_iter().chain(own) {
-        lines.push(format!("{name}={}", quote_for_assignment(&value)?));
-    }
-    Ok(lines.join("\n") + "\n")
+    Ok(lines.join("\n") + "\n" + &assignments(common.into_iter().chain(own))?)
+}
+
+pub(super) fn assignments(
+    variables: impl Iterator<Item = (&'static str, String)>,
+) -> Result<String, RenderErrorKind> {
+    variables.map(|(name, value)| Ok(format!("{name}={}\n", quote_for_assignment(&value)?))).collect()
 }
 
 /// Each entry is on a line of its own.
-fn list(entries: impl IntoIterator<Item = String>) -> String {
+pub(super) fn list(entries: impl IntoIterator<Item = String>) -> String {
     let entries = Vec::from_iter(entries);
     if entries.len() > 1 { format!("\n{}\n", entries.join("\n")) } else { entries.concat() }
 }
 
-fn flag(is_set: bool) -> String {
+pub(super) fn flag(is_set: bool) -> String {
     if is_set { "yes" } else { "" }.to_owned()
 }
 

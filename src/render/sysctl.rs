@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::escape::comment_text;
 use crate::model::{EffectiveConfig, Host, HostId, Model, Node, NodeId};
 use crate::servers::text::sysctl::{to_dotted_name, write_setting};
+use crate::spec::Platform;
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
@@ -123,6 +124,9 @@ impl<'m> SysctlFiles<'m> {
     }
 
     fn add(&self, renderer: &mut Renderer<'_>, dir: &str, node: &NodeId, host: HostId) {
+        if self.model.host(host).platform != Platform::Hosts {
+            return;
+        }
         let location = FileLocation { dir, node: Some(node), file: FILE };
         let needs = self.needs.get(self.model.machine_address(host)).cloned().unwrap_or_default();
         match render_sysctl_conf(renderer, self.model.host(host), &needs) {

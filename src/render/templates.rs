@@ -32,6 +32,10 @@ const BUILT_IN: &[(&str, &str)] = &[
     ("integrations/dashboard.json.j2", include_str!("../../templates/integrations/dashboard.json.j2")),
     ("clients/python.py.j2", include_str!("../../templates/clients/python.py.j2")),
     ("clients/runtime.py", include_str!("../../templates/clients/runtime.py")),
+    ("compose.yaml.j2", include_str!("../../templates/compose.yaml.j2")),
+    ("kubernetes.yaml.j2", include_str!("../../templates/kubernetes.yaml.j2")),
+    ("kustomization.yaml.j2", include_str!("../../templates/kustomization.yaml.j2")),
+    ("elasticache.tf.j2", include_str!("../../templates/elasticache.tf.j2")),
     ("sysctl.conf.j2", include_str!("../../templates/sysctl.conf.j2")),
 ];
 

@@ -139,7 +139,7 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
 /// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
 fn action_label(change: &Change) -> String {
     match (&change.subject, &change.action) {
-        (Subject::Server, Some(Action::Risky { .. })) => "check first".to_owned(),
+        (Subject::Server | Subject::Replacement, Some(Action::Risky { .. })) => "check first".to_owned(),
         (Subject::File(_), None) => "next start".to_owned(),
         (_, None) => String::new(),
         (_, Some(Action::Commands(_))) => "live".to_owned(),
@@ -167,7 +167,7 @@ fn describe_value_change(change: &Change) -> String {
         (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
-        (Subject::Data, ..)
+        (Subject::Data | Subject::Replacement, ..)
         | (Subject::File(_) | Subject::User(_), ComparedValue::Unknown, _)
         | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
         (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
@@ -230,10 +230,14 @@ fn summary(summary: DiffSummary) -> String {
         needs_migration: migrated,
         added,
         removed,
+        replaced,
+        changed_deployments,
         moved_slots: slots,
     } = summary;
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
+        (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
         (restarted, format!("rolling restart of {}", pluralize(restarted, "node"))),
         (live, format!("live changes on {}", pluralize(live, "node"))),

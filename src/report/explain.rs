@@ -10,7 +10,8 @@ use crate::servers::errors::{self, pages};
 
 const GUIDES: &[(&str, &str)] = pages! { "":
     "analyze" "apply" "check" "cluster" "diff" "drift" "editor" "guide" "hit-rate" "hosts" "import" "install"
-    "integrations" "json" "keyspaces" "language" "performance" "rollout" "secrets" "templates" "tutorial" "upgrade" "versions"
+    "integrations" "json" "keyspaces" "language" "performance" "platforms" "rollout" "secrets" "templates" "tutorial"
+    "upgrade" "versions"
 };
 
 /// Tables of all pages. `width` is that of the terminal.

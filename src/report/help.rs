@@ -3,7 +3,7 @@
 use crate::diagnostic::{
     ArgLayout, Diagnostic, Help, Literal, SettingsPlace, Sources, Suggestion, Syntax, quoted_list,
 };
-use crate::escape::string_literal;
+use crate::escape::{hcl, string_literal};
 use crate::servers::catalog::memcached::{self, OptionSyntax};
 use crate::servers::text::conf::{ConfDoc, write_directive};
 
@@ -58,6 +58,12 @@ fn setting(suggestion: &Suggestion, syntax: Syntax) -> Vec<String> {
         }
         (Suggestion::Set { name, value }, Syntax::MemcachedFlags) => {
             arguments(value).concat().iter().map(|value| memcached_flag(name, value)).collect()
+        }
+        (Suggestion::Set { name, value }, Syntax::Terraform) => {
+            vec![
+                format!("name = {}", hcl(name)),
+                format!("value = {}", hcl(&arguments(value).concat().join(" "))),
+            ]
         }
         (Suggestion::SetSentinel { name, value, .. }, Syntax::Spec) => vec![format!("{name} = {value}")],
         (Suggestion::SetSentinel { primary, name, value }, _) => {

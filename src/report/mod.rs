@@ -19,6 +19,7 @@ pub(crate) mod local;
 mod messages;
 pub(crate) mod placement;
 pub(crate) mod plan;
+pub(crate) mod platform_commands;
 pub mod reference;
 pub mod render;
 pub(crate) mod repeats;

@@ -22,7 +22,7 @@ macro_rules! record {
         })?
     ) => {
         $(#[doc = $doc])+
-        #[derive(Debug, Clone, PartialEq, validator::Validate)]
+        #[derive(Debug, Clone, Default, PartialEq, validator::Validate)]
         #[allow(unreachable_pub, reason = "only some records are exported")]
         pub struct $name {
             $(

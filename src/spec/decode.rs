@@ -96,6 +96,15 @@ impl<T> NameMap<T> {
         self.entries.values_mut().filter_map(|entry| entry.value.as_mut())
     }
 
+    pub(crate) fn named_mut(&mut self) -> impl Iterator<Item = (&Spanned<String>, &mut T)> {
+        self.entries.values_mut().filter_map(|entry| Some((&entry.name, &mut entry.value.as_mut()?.value)))
+    }
+
+    pub(crate) fn insert(&mut self, name: Spanned<String>, record: T) {
+        let value = Some(Spanned::new(record, name.span));
+        self.entries.insert(name.value.clone(), NamedEntry { name, value });
+    }
+
     /// Removes the records for which `keep` returns false.
     pub fn retain(&mut self, keep: impl Fn(&T) -> bool) {
         self.entries.retain(|_, entry| entry.value.as_ref().is_none_or(|record| keep(&record.value)));

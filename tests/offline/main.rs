@@ -22,6 +22,7 @@ mod messages;
 mod mutations;
 mod observed_values;
 mod output;
+mod platforms;
 mod rendered_examples;
 mod report;
 mod repository;

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, RwLock};
 
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
@@ -317,7 +318,9 @@ impl Site {
             user: user.to_owned(),
             password: if self.hosts.is_some() { password_on_hosts(secret) } else { local() },
             tls,
-            names: hosts.map(|host| (host.name.clone(), host.address.clone())).collect(),
+            names: Arc::new(RwLock::new(
+                hosts.map(|host| (host.name.clone(), host.address.clone())).collect(),
+            )),
         }
     }
 

@@ -1,8 +1,8 @@
 //! A client that writes all the time, and notices if an acknowledged write is lost.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -30,13 +30,13 @@ pub(crate) struct Access {
     pub(crate) password: String,
     pub(crate) tls: Option<TlsCertificates>,
     /// The addresses of host names.
-    pub(crate) names: BTreeMap<String, String>,
+    pub(crate) names: Arc<RwLock<BTreeMap<String, String>>>,
 }
 
 impl Access {
     pub(crate) fn connect(&self, address: &str, logs_in: bool) -> RedisResult<Connection> {
         let (host, port) = address.rsplit_once(':').unwrap();
-        let host = self.names.get(host).map_or(host, String::as_str);
+        let host = self.names.read().unwrap().get(host).map_or(host, String::as_str).to_owned();
         let login = if logs_in { format!("{}:{}@", self.user, self.password) } else { String::new() };
         let client = match &self.tls {
             Some(tls) => redis::Client::build_with_tls(
@@ -54,6 +54,7 @@ impl Access {
 pub(crate) struct Writer {
     stop: Arc<AtomicBool>,
     count: Arc<AtomicUsize>,
+    longest_stall: Arc<Mutex<Duration>>,
     thread: Option<JoinHandle<Client>>,
 }
 
@@ -76,12 +77,20 @@ struct Client {
     /// The last acknowledged value of each key.
     acknowledged: Vec<usize>,
     lost: Vec<usize>,
-    longest_stall: Duration,
+    longest_stall: Arc<Mutex<Duration>>,
 }
 
 impl Writer {
     /// Returns once every key has a value.
     pub(crate) fn start(route: Route, access: Access) -> Self {
+        let writer = Self::spawn(route, access);
+        writer.wait_for_round();
+        writer
+    }
+
+    /// The servers need not run yet.
+    pub(crate) fn spawn(route: Route, access: Access) -> Self {
+        let longest_stall = Arc::<Mutex<Duration>>::default();
         let (stop, count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let mut client = Client {
             route,
@@ -92,27 +101,35 @@ impl Writer {
             key_owners: BTreeMap::new(),
             acknowledged: vec![0; KEY_COUNT],
             lost: Vec::new(),
-            longest_stall: Duration::ZERO,
+            longest_stall: Arc::clone(&longest_stall),
         };
         let (must_stop, written) = (Arc::clone(&stop), Arc::clone(&count));
         let thread = std::thread::spawn(move || {
             client.write(&must_stop, &written);
             client
         });
-        until("every key is written", || count.load(Ordering::Relaxed) > KEY_COUNT);
-        Writer { stop, count, thread: Some(thread) }
+        Writer { stop, count, longest_stall, thread: Some(thread) }
+    }
+
+    /// Waits until every key is written once more. Each write checks the previous value of its key.
+    pub(crate) fn wait_for_round(&self) {
+        let target = self.count.load(Ordering::Relaxed) + KEY_COUNT;
+        until("every key is written", || self.count.load(Ordering::Relaxed) > target);
+    }
+
+    /// The longest time between two acknowledged writes so far.
+    pub(crate) fn longest_stall(&self) -> Duration {
+        *self.longest_stall.lock().unwrap()
     }
 
     /// Panics if an acknowledged write was lost.
     #[track_caller]
     pub(crate) fn finish(mut self) -> Outcome {
-        // Each write checks the previous value of its key.
-        let target = self.count.load(Ordering::Relaxed) + KEY_COUNT;
-        until("every key is checked", || self.count.load(Ordering::Relaxed) > target);
+        self.wait_for_round();
         self.stop.store(true, Ordering::Relaxed);
         let client = self.thread.take().unwrap().join().unwrap();
         assert!(client.lost.is_empty(), "lost {} acknowledged writes: {:?}", client.lost.len(), client.lost);
-        Outcome { acknowledged: self.count.load(Ordering::Relaxed), longest_stall: client.longest_stall }
+        Outcome { acknowledged: self.count.load(Ordering::Relaxed), longest_stall: self.longest_stall() }
     }
 }
 
@@ -135,7 +152,8 @@ impl Client {
                 self.acknowledged[index] = value;
                 let stall =
                     last_success.replace(Instant::now()).map_or(Duration::ZERO, |last| last.elapsed());
-                self.longest_stall = self.longest_stall.max(stall);
+                let mut longest = self.longest_stall.lock().unwrap();
+                *longest = stall.max(*longest);
                 count.store(value, Ordering::Relaxed);
                 value += 1;
             }

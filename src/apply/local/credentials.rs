@@ -33,7 +33,7 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
 impl LocalFleet {
     pub(super) fn create_secret(path: &Path) -> Result<(), String> {
         let mut random = [0; PASSWORD_DIGITS];
-        rustls::crypto::ring::default_provider()
+        crate::live::crypto_provider()
             .secure_random
             .fill(&mut random)
             .map_err(|_| "cannot get random bytes")?;

@@ -8,10 +8,11 @@ use super::LocalFleet;
 use super::binaries::Binaries;
 use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
 use crate::diagnostic::Span;
-use crate::model::{AnyNode, Model, is_loopback};
+use crate::model::{AnyNode, Model, Topology, is_loopback};
 use crate::render::{NodeLayout, sha256_hex};
 use crate::servers::catalog::VersionRange;
 use crate::servers::value::parse_size;
+use crate::spec::Platform;
 use crate::spec::raw::{RawNode, RawTable, RawValue};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
@@ -92,6 +93,62 @@ fn small(bytes: u64) -> u64 {
     bytes.min(SMALL_LIMIT) + bytes.saturating_sub(SMALL_LIMIT) / LIMIT_DIVISOR
 }
 
+fn group_table<'t>(root: &'t mut RawTable, node: &AnyNode<'_>) -> Option<&'t mut RawTable> {
+    let section =
+        if matches!(node, AnyNode::Sentinel(..)) { "sentinels" } else { node.target().engine.name() };
+    table_mut(table_mut(root, section)?, node.group_name())
+}
+
+/// Declares the nodes of containers and managed services as hosts.
+fn move_to_hosts(root: &mut RawTable, model: &Model) {
+    let nodes: Vec<_> = AnyNode::all(model).filter(|node| node.platform() != Platform::Hosts).collect();
+    for nodes in nodes.chunk_by(|a, b| a.group_name() == b.group_name()) {
+        let (first, span) = (&nodes[0], nodes[0].group_name().span);
+        let list = |nodes: &[AnyNode<'_>]| {
+            RawValue::List(nodes.iter().map(|node| RawNode { value: text(node.id()), span }).collect())
+        };
+        for node in nodes {
+            subtable(root, "hosts", span).map(|hosts| subtable(hosts, &node.id().0, span));
+        }
+        let Some(group) = group_table(root, first) else { continue };
+        group
+            .entries
+            .retain(|key, _| !["hosts", "initial-primary", "pins", "survives"].contains(&key.as_str()));
+        group.set("platform", text(Platform::Hosts.name()), span);
+        let AnyNode::Server(deployment, _) = first else {
+            group.set("hosts", list(nodes), span);
+            continue;
+        };
+        if matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. }) {
+            group.set("initial-primary", text(first.id()), span);
+            group.set("replicas", list(&nodes[1..]), span);
+        } else {
+            group.set("hosts", list(nodes), span);
+        }
+        for member in deployment.cluster_members() {
+            let (node, number) = (member.node, |number: u16| RawValue::Integer(number.into()));
+            let pin = [
+                ("host", text(&node.id)),
+                ("port", number(node.port)),
+                ("shard", number(member.shard.id.0)),
+                ("role", text(member.role.name())),
+            ];
+            subtable(group, "pins", span)
+                .into_iter()
+                .for_each(|pins| pins.set(&node.id.0, table(pin.clone(), span), span));
+        }
+        if deployment.managed.is_some() {
+            group.set("version", text(deployment.target.versions), span);
+            let password = table([("env", text("LOCAL_REPLICA_PASSWORD"))], span);
+            group.set(
+                "replication",
+                table([("user", text("local-replica")), ("password", password)], span),
+                span,
+            );
+        }
+    }
+}
+
 impl LocalFleet {
     /// Rewrites the merged layers of `model`, and creates the secrets and certificates that they then refer to.
     pub(crate) fn rewrite(
@@ -101,19 +158,17 @@ impl LocalFleet {
         binaries: &Binaries,
     ) -> Result<(), String> {
         let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false };
+        move_to_hosts(root, model);
         for host in &model.hosts {
             if let Some(entry) = table_mut(root, "hosts").and_then(|hosts| table_mut(hosts, &host.name)) {
                 entry.set("address", text(self.address(&host.address)), host.address.span);
             }
         }
         for node in AnyNode::all(model) {
-            let section =
-                if matches!(node, AnyNode::Sentinel(..)) { "sentinels" } else { node.target().engine.name() };
-            if let Some(group) =
-                table_mut(root, section).and_then(|section| table_mut(section, node.group_name()))
-            {
+            if let Some(group) = group_table(root, &node) {
                 rewriter.group(group, &node, binaries);
-                if let Some(dir) = NodeLayout::new(model, &node).data_dir {
+                let of_managed = node.platform().is_managed().then(|| "/data".to_owned());
+                if let Some(dir) = of_managed.or(NodeLayout::new(model, &node).data_dir) {
                     let (address, span) = (self.address(&model.host(node.host()).address), node.node().span);
                     let own =
                         subtable(group, "nodes", span).and_then(|nodes| subtable(nodes, &node.id().0, span));

@@ -6,6 +6,7 @@ mod files;
 mod groups;
 mod hidden;
 mod nodes;
+mod platforms;
 mod runtime;
 mod upgrade;
 
@@ -79,6 +80,10 @@ pub struct DiffSummary {
     pub needs_migration: usize,
     pub added: usize,
     pub removed: usize,
+    /// Deployments that start anew, without their data.
+    pub replaced: usize,
+    /// Other deployments on managed services that change, and volumes.
+    pub changed_deployments: usize,
     /// Slots of clusters that move to another shard.
     pub moved_slots: usize,
 }
@@ -117,6 +122,18 @@ impl Diff<'_> {
             _ => None,
         });
         summary.moved_slots = slots.sum();
+        for changes in self.deployments.chunk_by(|a, b| a.0 == b.0) {
+            let has = |is_it: fn(&Subject) -> bool| {
+                changes.iter().any(|(_, change)| change.action.is_some() && is_it(&change.subject))
+            };
+            if has(|subject| *subject == Subject::Replacement) {
+                summary.replaced += 1;
+            } else if has(|subject| {
+                matches!(subject, Subject::Runtime(_) | Subject::Setting(_) | Subject::User(_))
+            }) {
+                summary.changed_deployments += 1;
+            }
+        }
         summary
     }
 }
@@ -131,7 +148,13 @@ type AdjustChanges<'a, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>, &mut Vec<Change>
 
 fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_, 'm>) -> Diff<'m> {
     let secrets = SecretCache::new(&NamesAsSecrets);
-    let pairs = nodes::NodePairs::new(old.model, new.model);
+    let (mut of_groups, mut settled) = (Vec::new(), Vec::new());
+    for (old_node, new_node) in platforms::groups(old.model, new.model) {
+        let (changes, is_complete) = platforms::group_changes((old.model, &old_node), (new.model, &new_node));
+        of_groups.extend(changes.into_iter().map(|change| (new_node.group_dir(), change)));
+        settled.extend(is_complete.then(|| new_node.group_dir()));
+    }
+    let pairs = nodes::NodePairs::new(old.model, new.model, &settled);
     let states = pairs
         .matched
         .iter()
@@ -181,6 +204,7 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
             &mut changes,
         );
         adjust(old_node, new_node, &mut changes);
+        platforms::adjust_for_container(old_node, new_node, &mut changes);
         order::sort(&mut changes, old_node, new_node, state);
         if !changes.is_empty() {
             diff.nodes.push(NodeDiff { node: *new_node, changes, reported });
@@ -191,6 +215,8 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
     diff.deployments = groups::changes(old.model, new.model);
     diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
+    diff.deployments.retain(|(name, _)| !settled.contains(name));
+    diff.deployments.extend(of_groups);
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
     diff
 }

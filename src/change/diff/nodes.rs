@@ -18,19 +18,20 @@ type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
 impl<'m> NodePairs<'m> {
     /// Matches by name, then by address and port, then by deployment and host. A server keeps its data when its name
-    /// or port changes.
-    pub(super) fn new(old: &'m Model, new: &'m Model) -> Self {
+    /// or port changes. The groups in `skipped` are left out.
+    pub(super) fn new(old: &'m Model, new: &'m Model, skipped: &[String]) -> Self {
+        let nodes = |model| {
+            AnyNode::all(model)
+                .filter(|node| skipped.is_empty() || !skipped.contains(&node.group_dir()))
+                .collect()
+        };
         let address = |model: &Model, node: &AnyNode<'m>| model.host(node.host()).address.value.clone();
         let by_name = |_: &Model, node: &AnyNode<'m>| node.name();
         let by_port = |model: &Model, node: &AnyNode<'m>| format!("{}:{}", address(model, node), port(node));
         let by_host =
             |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group_dir(), address(model, node));
         let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
-        let mut pairs = NodePairs {
-            matched: Vec::new(),
-            added: AnyNode::all(new).collect(),
-            removed: AnyNode::all(old).collect(),
-        };
+        let mut pairs = NodePairs { matched: Vec::new(), added: nodes(new), removed: nodes(old) };
         for key in keys {
             pairs.match_by(key, old, new);
         }
@@ -108,14 +109,18 @@ pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
 }
 
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
+    let is_managed = matches!(node, AnyNode::Server(deployment, _) if deployment.managed.is_some());
     let risk = match node {
+        AnyNode::Server(..) if is_managed => {
+            "it is deleted with its data; under a new name, a cache starts empty"
+        }
         AnyNode::Server(deployment, _) if matches!(deployment.topology, Topology::Standalone) => {
             "no other server has its data; make sure that no client uses it"
         }
         AnyNode::Server(..) | AnyNode::Sentinel(..) => "make sure that no client depends on its address",
         AnyNode::Memcached(..) => "its items are lost; remove it from the clients first",
     };
-    let action = Action::risky_restart(Risk::Removal, risk);
+    let action = Action::risky_restart(if is_managed { Risk::DataLoss } else { Risk::Removal }, risk);
     let change = Change::new(
         Subject::Server,
         ChangeClass::Changed,

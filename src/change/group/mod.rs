@@ -23,7 +23,9 @@ pub(in crate::change) fn compare(
 ) {
     let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
     for (index, (node, state)) in states.iter().enumerate() {
-        if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state) {
+        if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state)
+            && deployment.managed.is_none()
+        {
             let (_, servers) =
                 groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
             servers.push(ObservedServer { report_index: index, node, reported });

@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
-            let Some(policy) = allkeys_policy(&servers, node) else { continue };
+            let Some(policy) = evicting_policy(&servers, node, purpose.value) else { continue };
             let span = servers.config_for(node).setting_or_node_span("maxmemory-policy");
             if reported.contains(&span) {
                 continue;
@@ -39,13 +39,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// The policy of a node that deletes any key when memory is full. `unlimited-memory` reports nodes without a limit.
-fn allkeys_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<&'static str> {
+/// The policy of a node that deletes keys that must stay. `unlimited-memory` reports nodes without a limit.
+fn evicting_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
     let has_maxmemory = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
-    servers
-        .config_for(node)
-        .enum_value("maxmemory-policy")
-        .filter(|policy| has_maxmemory && policy.starts_with("allkeys-"))
+    servers.config_for(node).enum_value("maxmemory-policy").filter(|policy| {
+        has_maxmemory
+            && (policy.starts_with("allkeys-") || purpose == Purpose::Queue && *policy != "noeviction")
+    })
 }
 
 #[cfg(test)]

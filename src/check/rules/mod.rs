@@ -146,6 +146,7 @@ mod unrepresentable;
 mod unsafe_write_behind;
 mod unsaved_primary;
 pub(crate) mod unseen_include;
+mod unsupported_on_platform;
 mod unused_config_file;
 pub(crate) mod unused_lint_level;
 mod watchdog_left_on;

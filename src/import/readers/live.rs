@@ -7,8 +7,7 @@ use std::path::Path;
 use crate::diagnostic::Span;
 use crate::import::{ConfigKind, ExistingServer, Loader, Stack, Unknown, UnknownScope};
 use crate::live::{
-    Address, ClusterNode, Identity, LiveSettings, NodeState, RequestError, SentinelState, ServerState,
-    cluster_nodes,
+    Address, ClusterNode, Identity, LiveSettings, NodeState, SentinelState, ServerState, cluster_nodes,
 };
 use crate::model::users::password_hash;
 use crate::servers::catalog::memcached::{self, OptionSyntax};
@@ -89,12 +88,24 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
         }
         NodeState::Memcached(_) | NodeState::Unknown(_) => return Vec::new(),
     };
-    let unknown = |scope, what: &str, error: Option<&RequestError>| {
-        Some(Unknown::new(scope, span, format!("cannot read its {what}: {}", error?)))
+    let hidden = match state {
+        NodeState::Server(state) => state.hidden_settings_reason(),
+        _ => settings.as_ref().err().map(ToString::to_string),
     };
-    let settings = unknown(UnknownScope::AnySetting, "settings with `CONFIG GET`", settings.as_ref().err());
-    let users =
-        unknown(UnknownScope::Setting("user".to_owned()), "users with `ACL LIST`", users.as_ref().err());
+    let settings = hidden.map(|reason| {
+        Unknown::new(
+            UnknownScope::AnySetting,
+            span,
+            format!("cannot read its settings with `CONFIG GET`: {reason}"),
+        )
+    });
+    let users = users.as_ref().err().map(|error| {
+        Unknown::new(
+            UnknownScope::Setting("user".to_owned()),
+            span,
+            format!("cannot read its users with `ACL LIST`: {error}"),
+        )
+    });
     settings.into_iter().chain(users).collect()
 }
 
@@ -138,13 +149,14 @@ fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
 }
 
 fn server_conf(address: &Address, state: &ServerState) -> String {
-    let settings = state.settings.clone().unwrap_or_default();
+    let settings = state.known_settings();
     let users = state.users.as_ref().map(|users| users.0.as_slice()).unwrap_or_default();
     let identity = &state.identity;
     let target = identity.target();
     let password = settings.get("requirepass").filter(|password| !password.is_empty());
     let defaults = Defaults::for_versions(target, target.versions);
-    let mut text = if state.settings.is_ok() { String::new() } else { format!("port {}\n", address.port) };
+    let mut text =
+        if settings.get("port").is_some() { String::new() } else { format!("port {}\n", address.port) };
     let mut seen = BTreeSet::new();
     for name in settings.names() {
         let Some(directive) = catalog::directive(target, name) else { continue };

@@ -26,6 +26,10 @@ pub(super) fn read(
         InputFormat::Ansible => ansible::read(inputs, loader),
         InputFormat::Dockerfile => dockerfile::read(inputs, loader),
         InputFormat::Systemd => systemd::read(inputs, loader),
+        InputFormat::Elasticache => {
+            super::managed::read(inputs, loader);
+            Vec::new()
+        }
         InputFormat::Conf => conf::read(inputs, loader),
     }
 }

@@ -44,24 +44,27 @@ impl UnsupportedFormat {
         })
     }
 
+    /// The first server in a file with ElastiCache resources that is not one of those.
+    pub(crate) fn other_terraform_server(text: &str) -> Option<&str> {
+        let is_read = |line: &&str| TERRAFORM_RESOURCES[..2].iter().any(|kind| line.contains(kind));
+        code_lines(text)
+            .filter(|line| first_word(line) == "resource" && !is_read(line))
+            .find(|line| line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)))
+            .or_else(|| {
+                code_lines(text).find(|line| first_word(line) == "source" && line.contains("elasticache"))
+            })
+    }
+
     /// A line of `text`, or a part of one.
     pub(crate) fn server_line<'t>(self, path: &Path, text: &'t str) -> Option<&'t str> {
         let mut lines = code_lines(text);
         match self {
             Self::Shell => mentions_server(text).then(|| docker_run(text))?,
-            Self::Terraform => {
-                let server = lines.clone().find(|line| match first_word(line) {
-                    "source" => line.contains("elasticache"),
-                    "data" => false,
-                    _ => {
-                        line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word))
-                            || assigns_server(line)
-                    }
-                });
-                server.or_else(|| {
-                    lines.find(|line| line.starts_with(r#"resource "aws_elasticache_parameter_group""#))
-                })
-            }
+            Self::Terraform => lines.find(|line| match first_word(line) {
+                "source" => line.contains("elasticache"),
+                "data" => false,
+                _ => line.split('"').any(|word| TERRAFORM_RESOURCES.contains(&word)) || assigns_server(line),
+            }),
             Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws | Self::Generator => {
                 lines.find(|line| {
                     names_image_or_chart(line)

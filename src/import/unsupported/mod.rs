@@ -11,7 +11,7 @@ use crate::spec::secrets::mentions_secret;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 pub(crate) enum UnsupportedFormat {
-    #[strum(to_string = "Terraform")]
+    #[strum(to_string = "Terraform other than ElastiCache resources")]
     Terraform,
     #[strum(to_string = "Helm charts")]
     Chart,

@@ -96,6 +96,29 @@ pub(super) fn deployment_settings(
     settings
 }
 
+/// What a managed service lets the spec determine.
+pub(super) fn is_managed_setting(setting: &DerivedSetting) -> bool {
+    setting.derivation == Derivation::Topology
+}
+
+/// Settings for containers, unless the spec has its own value.
+pub(super) fn container_defaults(
+    explicit: &MergedConfig,
+    spec: &RedisSpec,
+    topology: TopologyKind,
+) -> Vec<DerivedSetting> {
+    let Some(platform) = spec.platform.filter(|platform| platform.has_containers()) else {
+        return Vec::new();
+    };
+    // The official images turn the first off, but a spec means the same everywhere. Without the second, a replica that
+    // saves nothing comes back with the snapshot of its last full sync, and its empty primary must not start.
+    let names = ["protected-mode", "rdb-del-sync-files"]
+        .into_iter()
+        .take(if topology == TopologyKind::Standalone { 1 } else { 2 });
+    let unset = names.filter(|name| explicit.settings.get(name).is_none());
+    unset.map(|name| setting_from_args(name, ["yes"], Derivation::Platform, platform.span)).collect()
+}
+
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
     setting_from_args("tls-replication", ["yes"], Derivation::Tls, tls.span)
 }
@@ -140,10 +163,12 @@ pub(super) struct NodeInputs<'a> {
 /// `bind`, `dir` and the ports of a server or sentinel.
 pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
     let NodeInputs { bare, host, tls, data_dir } = inputs;
-    let mut settings = vec![
-        setting_from_args("bind", bind(host), Derivation::HostAddress, host.address.span),
-        setting_from_args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span),
-    ];
+    let mut settings = Vec::new();
+    // A container listens on all its addresses, because they change and its name may not resolve yet.
+    if !host.platform.has_containers() {
+        settings.push(setting_from_args("bind", bind(host), Derivation::HostAddress, host.address.span));
+    }
+    settings.push(setting_from_args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span));
     let port =
         |name, number: u32, span| setting_from_args(name, [number.to_string()], Derivation::Port, span);
     let node_port = u32::from(bare.port);

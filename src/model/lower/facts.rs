@@ -2,17 +2,21 @@
 
 use serde_json::{Map, Value};
 
+use super::managed::service_version;
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
+use crate::model::ParameterFamily;
+use crate::servers::catalog::managed::{ELASTICACHE, ManagedService, Parameter};
 use crate::servers::catalog::{
     Catalog, Engine, FactChanges, LearnedFacts, Version, VersionRange, supported_minors,
 };
 use crate::spec::raw::{RawNode, RawValue};
-use crate::spec::{ConfigTable, FactsSpec, Layers};
+use crate::spec::{ConfigEntry, ConfigTable, FactsSpec, Layers};
 
 /// One catalog for each facts file.
 #[derive(Debug, Default)]
 pub(super) struct LearnedCatalogs {
     learned: Vec<(Version, Catalog)>,
+    families: Vec<ParameterFamily>,
     /// Some files were unreadable or invalid.
     pub(super) incomplete: bool,
 }
@@ -21,11 +25,18 @@ impl LearnedCatalogs {
     /// Merges each file into the built-in facts.
     pub(super) fn read(layers: &Layers, diagnostics: &mut Diagnostics) -> Self {
         let initial_diagnostic_count = diagnostics.len();
-        let learned = layers.facts.iter().filter_map(|file| catalog(file, diagnostics)).collect();
+        let (families, releases): (Vec<_>, Vec<_>) =
+            layers.facts.iter().partition(|file| file.elasticache.is_some());
         LearnedCatalogs {
-            learned,
+            learned: releases.into_iter().filter_map(|file| catalog(file, diagnostics)).collect(),
+            families: families.into_iter().filter_map(|file| family(file, diagnostics)).collect(),
             incomplete: layers.has_invalid_facts || diagnostics.len() > initial_diagnostic_count,
         }
+    }
+
+    pub(super) fn family(&self, service: &'static ManagedService, name: &str) -> ParameterFamily {
+        let learned = self.families.iter().rfind(|family| family.name == name);
+        learned.cloned().unwrap_or_else(|| ParameterFamily::built_in(service, name))
     }
 
     /// The catalog of the newest learned release in `versions`, or else the built-in one.
@@ -36,6 +47,30 @@ impl LearnedCatalogs {
             .filter(|(release, catalog)| catalog.engine() == engine && versions.contains(*release));
         matching.max_by_key(|(release, _)| *release).map_or_else(|| engine.into(), |(_, catalog)| *catalog)
     }
+}
+
+fn family(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<ParameterFamily> {
+    let version = service_version(&ELASTICACHE, file.engine?.value.into(), file.version?)
+        .map_err(|error| diagnostics.push(*error))
+        .ok()?;
+    let built_in = ParameterFamily::built_in(&ELASTICACHE, &version.family);
+    let parameter = |entry: &ConfigEntry| {
+        let mut fields = json(&entry.value.value);
+        fields
+            .as_object_mut()
+            .map(|fields| fields.insert("name".to_owned(), entry.name.value.clone().into()));
+        let parameter = serde_json::from_value::<Parameter>(fields).map_err(|error| {
+            let title = format!("the facts of `{}` are invalid: {error}", entry.name.value);
+            diagnostics.push(
+                Diagnostic::new(builtin::INVALID_FIELD, entry.name.span, title)
+                    .help("write the file with `cachewright learn --aws`"),
+            );
+        });
+        let keeps_default = built_in.get(&entry.name).is_none_or(|known| known.keeps_default);
+        parameter.ok().map(|parameter| Parameter { keeps_default, ..parameter })
+    };
+    let parameters = file.elasticache.as_ref()?.entries.iter().filter_map(parameter).collect();
+    Some(ParameterFamily { parameters, is_complete: true, ..built_in })
 }
 
 /// The built-in facts merged with those of a file; `None` if it has mistakes, which are reported.

@@ -2,7 +2,7 @@
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 use crate::model::topology::Host;
-use crate::spec::Spec;
+use crate::spec::{Platform, Spec};
 
 /// The length limits of DNS names (RFC 1035).
 const MAX_LABEL_BYTES: usize = 63;
@@ -13,13 +13,20 @@ pub(super) fn hosts(spec: &Spec, diagnostics: &mut Diagnostics) -> Vec<Host> {
     let mut hosts = Vec::new();
     for (name, host) in spec.hosts.iter() {
         let Some(address) = &host.address else { continue };
-        if let Some(help) = address_error(address) {
-            let title = format!("`{}` is not an address", address.value.escape_debug());
-            diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, address.span, title).help(help));
-        }
-        hosts.push(Host { name: name.clone(), address: address.clone(), spec: host.value.clone() });
+        diagnostics.extend(check_address(address));
+        hosts.push(Host {
+            name: name.clone(),
+            address: address.clone(),
+            spec: host.value.clone(),
+            platform: Platform::Hosts,
+        });
     }
     hosts
+}
+
+pub(super) fn check_address(address: &Spanned<String>) -> Option<Diagnostic> {
+    let title = format!("`{}` is not an address", address.value.escape_debug());
+    address_error(address).map(|help| Diagnostic::new(builtin::INVALID_FIELD, address.span, title).help(help))
 }
 
 /// Returns help if the address is neither an IP address nor a host name (RFC 1123, plus `_`, which resolvers accept).

@@ -38,6 +38,9 @@ fn deployment(
     name: &Spanned<String>,
     spec: &MemcachedSpec,
 ) -> Option<Memcached> {
+    if spec.hosts.is_none() {
+        lowering.report_missing_hosts("memcached", name);
+    }
     // Look up names even if the version is unknown, so that their hosts count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
@@ -136,15 +139,14 @@ fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
 }
 
 /// The options derived from the host's address and the node's port.
-fn derived(bare: &BareNode, host: &Host) -> [Setting; 2] {
+fn derived(bare: &BareNode, host: &Host) -> Vec<Setting> {
     // Without brackets, memcached reads an IPv6 address as a host and a port.
     let address = match host.ip() {
         Some(std::net::IpAddr::V6(ip)) => format!("[{ip}]"),
         _ => host.address.value.clone(),
     };
     let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
-    [
-        derived::setting_from_text("listen", listen, Derivation::HostAddress, host.address.span),
-        derived::setting_from_text("port", bare.port.to_string(), Derivation::Port, bare.port_span),
-    ]
+    let listen = derived::setting_from_text("listen", listen, Derivation::HostAddress, host.address.span);
+    let port = derived::setting_from_text("port", bare.port.to_string(), Derivation::Port, bare.port_span);
+    if host.platform.has_containers() { vec![port] } else { vec![listen, port] }
 }

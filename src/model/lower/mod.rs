@@ -9,9 +9,11 @@ mod directive;
 mod facts;
 mod hosts;
 mod keyspaces;
+mod managed;
 mod memcached;
 mod memcached_option;
 mod nodes;
+mod platform;
 mod profiles;
 mod redis;
 mod references;
@@ -25,6 +27,8 @@ mod user_line;
 
 use derived::DerivedCache;
 use facts::LearnedCatalogs;
+pub(crate) use managed::{node_type, service_version};
+pub(crate) use platform::ZONES;
 use profiles::ProfileCache;
 use references::{ReferenceKind, References};
 pub(super) use resolve::{last_known_version, unverified_name};
@@ -34,12 +38,20 @@ use super::peers::Peers;
 use super::topology::{Host, HostId, Model, SentinelSet};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin, closest_match};
 use crate::spec::raw::{RawTable, RawValue};
-use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
+use crate::spec::{Layers, Platform, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// Resolves a spec. The model contains what could be resolved; the rest is reported.
 pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Model {
     let span = layers.main_file_span.map(Span::shrink_to_start).unwrap_or_default();
-    let hosts = hosts::hosts(spec, diagnostics);
+    let mut hosts = hosts::hosts(spec, diagnostics);
+    let mut references = References::default();
+    let expanded = platform::expand(spec, diagnostics);
+    let spec = expanded.as_ref().map_or(spec, |expanded| &expanded.spec);
+    if let Some(expanded) = &expanded {
+        hosts.extend_from_slice(&expanded.hosts);
+        hosts.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+        expanded.ignored_hosts.iter().for_each(|name| references.record(ReferenceKind::Host, name));
+    }
     let facts = LearnedCatalogs::read(layers, diagnostics);
     let mut lowering = Lowering {
         spec,
@@ -51,7 +63,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         root: &layers.root,
         hosts,
         keyspaces: Vec::new(),
-        references: References::default(),
+        references,
         profile_cache: ProfileCache::default(),
         derived_cache: DerivedCache::default(),
         unreadable_references: has_unreadable_references(spec, layers),
@@ -75,6 +87,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         runtime: None,
         peers: Peers::default(),
         name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),
+        namespace: platform::namespace(spec),
         hosts: lowering.hosts,
         deployments,
         sentinels,
@@ -113,8 +126,26 @@ struct Lowering<'a> {
 impl Lowering<'_> {
     /// Looks up a host and records the reference. Undefined hosts are reported at the end.
     fn resolve_host(&mut self, name: &Spanned<String>) -> Option<HostId> {
+        let index = self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok();
+        let is_generated = |index: &usize| self.hosts[*index].platform != Platform::Hosts;
+        if index.filter(is_generated).is_some_and(|index| self.hosts[index].name.span == name.span) {
+            return index.map(HostId);
+        }
         self.references.record(ReferenceKind::Host, name);
-        self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok().map(HostId)
+        index.filter(|index| !is_generated(index)).map(HostId)
+    }
+
+    /// Reports sentinels or a memcached deployment without `hosts`, unless that key is invalid or misspelled.
+    fn report_missing_hosts(&mut self, section: &str, name: &Spanned<String>) {
+        let Some(RawValue::Table(records)) = self.root.get(section).map(|node| &node.value) else { return };
+        let Some(RawValue::Table(record)) = records.get(name).map(|node| &node.value) else { return };
+        let is_hosts = |key: &String| closest_match(key, ["hosts"].into_iter()).is_some();
+        if !self.has_parse_errors && !record.entries.keys().any(is_hosts) {
+            self.diagnostics.push(
+                Diagnostic::new(builtin::MISSING_KEY, name.span, format!("`{}` needs `hosts`", name.value))
+                    .help("add `hosts = ` with a list of names, or choose another `platform`"),
+            );
+        }
     }
 
     /// Whether a deployment's table has a key, even if it is invalid or misspelled. It is then not reported as

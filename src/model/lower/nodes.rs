@@ -21,9 +21,10 @@ pub(super) struct BareNode {
 }
 
 impl BareNode {
-    /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port.
+    /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port. In a
+    /// container it is always a subdirectory, because the volume itself may belong to root.
     pub(super) fn data_dir(&self, data_dir: &Spanned<DataDir>, host: &Host) -> Spanned<String> {
-        if self.id.0 == host.name.value {
+        if self.id.0 == host.name.value && !host.platform.has_containers() {
             return data_dir.clone().map(|dir| dir.0);
         }
         data_dir.as_ref().map(|dir| format!("{}/{}", dir.0.trim_end_matches('/'), self.id))

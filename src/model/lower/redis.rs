@@ -8,14 +8,15 @@ use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived};
-use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
+use super::{Lowering, derived, managed};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::model::settings::{SettingValue, Settings};
 use crate::model::topology::{Deployment, Login, Monitor, Node, Tls, Topology};
 use crate::model::users::{UserInputs, users};
-use crate::servers::catalog::{Engine, Target};
+use crate::servers::catalog::managed::ServiceVersion;
+use crate::servers::catalog::{Engine, Target, VersionRange};
 use crate::servers::value::Value;
-use crate::spec::{CredentialsSpec, ObserverSpec, RedisSpec, Replicas, TopologyKind};
+use crate::spec::{CredentialsSpec, ObserverSpec, Platform, RedisSpec, Replicas, TopologyKind};
 
 pub(super) const DEFAULT_PORT: u16 = 6379;
 
@@ -47,8 +48,10 @@ fn deployment(
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let build = spec.build.as_ref().map(|build| &build.value);
-    let target = target(engine, version?, build, &lowering.facts, lowering.diagnostics);
-    let (target, version_span) = (target?, version?.span);
+    let platform = spec.platform.map_or(Platform::Hosts, |platform| platform.value);
+    let (version, offered) = catalog_version(platform, engine, version?, lowering.diagnostics)?;
+    let (target, version_span) =
+        (target(engine, version, build, &lowering.facts, lowering.diagnostics)?, version.span);
 
     // Mistakes in settings are reported even if the nodes are unknown.
     let context = ConfigContext {
@@ -84,6 +87,7 @@ fn deployment(
             sentinel_auth: sentinel.as_ref(),
             observer: observer.as_ref(),
             samples_keys: analyze.is_some_and(|on| on.value),
+            platform,
             in_cluster: topology.value == TopologyKind::Cluster,
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
@@ -96,7 +100,10 @@ fn deployment(
     let mut shared = explicit.clone();
     let mut derived_settings =
         derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
-    derived_settings.retain(|_| !lowering.is_imported);
+    derived_settings.extend(derived::container_defaults(&explicit, spec, topology.value));
+    derived_settings.retain(|setting| {
+        if platform.is_managed() { derived::is_managed_setting(setting) } else { !lowering.is_imported }
+    });
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
     let node_context = NodeContext {
@@ -119,7 +126,7 @@ fn deployment(
     if layout.all_nodes_resolved {
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
-    Some(Deployment {
+    let mut deployment = Deployment {
         name: name.clone(),
         service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
         target,
@@ -135,7 +142,25 @@ fn deployment(
         tls,
         spec: Arc::new(spec.clone()),
         invalid_settings: invalid,
-    })
+        managed: None,
+    };
+    if let Some((service, version)) = platform.service().zip(offered) {
+        managed::lower(lowering, &mut deployment, service, version);
+    }
+    Some(deployment)
+}
+
+/// The version in our catalog, and for a managed service its own name for it. `None` if it is not offered.
+fn catalog_version(
+    platform: Platform,
+    engine: Engine,
+    version: Spanned<VersionRange>,
+    diagnostics: &mut Diagnostics,
+) -> Option<(Spanned<VersionRange>, Option<&'static ServiceVersion>)> {
+    let Some(service) = platform.service() else { return Some((version, None)) };
+    let offered =
+        managed::service_version(service, engine, version).map_err(|error| diagnostics.push(*error)).ok()?;
+    Some((Spanned::new(offered.catalog_version(), version.span), Some(offered)))
 }
 
 fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
@@ -234,9 +259,11 @@ fn place(
                 Some(Spanned { value: Replicas::PerShard(_), span }) => {
                     let title = format!("`replicas` of `{}` must be a list of hosts", name.value);
                     let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
-                    lowering
-                        .diagnostics
-                        .push(diagnostic.help("a number of replicas is for clusters").owned_by(name));
+                    lowering.diagnostics.push(
+                        diagnostic
+                            .help("a number of replicas is for clusters, and for platforms without hosts")
+                            .owned_by(name),
+                    );
                     return None;
                 }
                 None => Vec::new(),
@@ -291,7 +318,8 @@ fn report_misplaced_keys(
     use TopologyKind::{Cluster, Replicated, Sentinel, Standalone};
 
     let spec = &record.value;
-    let keys: [(&str, Option<Span>, &[TopologyKind]); 6] = [
+    let keys: [(&str, Option<Span>, &[TopologyKind]); 7] = [
+        ("count", spec.count.map(|f| f.span), &[Standalone]),
         ("hosts", spec.hosts.as_ref().map(|f| f.span), &[Standalone, Cluster]),
         ("initial-primary", spec.initial_primary.as_ref().map(|f| f.span), &[Replicated, Sentinel]),
         ("replicas", spec.replicas.as_ref().map(|f| f.span), &[Replicated, Sentinel, Cluster]),
@@ -380,7 +408,7 @@ fn node(
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
     let mut derived_settings = derived::listen_and_dir_settings(&inputs);
     derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
-    derived_settings.retain(|_| !lowering.is_imported);
+    derived_settings.retain(|_| !lowering.is_imported && !host.platform.is_managed());
     let mut merged = node_explicit.clone();
     derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
     Node {

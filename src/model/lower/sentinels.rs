@@ -58,6 +58,9 @@ fn lower_sentinel_set(
     spec: &SentinelsSpec,
     deployments: &[Deployment],
 ) -> Option<SentinelSet> {
+    if spec.hosts.is_none() {
+        lowering.report_missing_hosts("sentinels", name);
+    }
     // Look up hosts even if the version is unknown, so that they count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
@@ -343,7 +346,10 @@ fn lower_sentinel(
 fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
     const NAME: &str = "announce-ip";
     let is_set_explicitly = overrides.get(NAME).is_some() || global.get(NAME).is_some();
-    if host.ip().is_some() && !is_set_explicitly && !invalid.contains(NAME) {
+    if (host.ip().is_some() || host.platform.has_containers())
+        && !is_set_explicitly
+        && !invalid.contains(NAME)
+    {
         let address = &host.address;
         overrides.set(derived::setting_from_text(
             NAME,

@@ -195,6 +195,7 @@ impl Assembler<'_> {
         };
         let spanned = |text: String| Spanned::new(text, peer.name.span);
         self.hosts.push(Host {
+            platform: crate::spec::Platform::Hosts,
             name: spanned(name.to_owned()),
             address: spanned(address),
             ..self.hosts[0].clone()

@@ -482,6 +482,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
     let record = spec.redis.get("c").unwrap();
     let span = record.span;
     let host = |(name, address): (&String, &String)| Host {
+        platform: crate::spec::Platform::Hosts,
         name: Spanned::new(name.clone(), span),
         address: Spanned::new(address.clone(), span),
         spec: HostSpec {
@@ -509,6 +510,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
     };
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let deployment = Deployment {
+        managed: None,
         name: Spanned::new("c".to_owned(), span),
         service: crate::model::Service::package_defaults(Engine::Redis, "c"),
         target: Target::new(Engine::Redis, VersionRange::minor(7, 2), build),

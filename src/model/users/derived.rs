@@ -21,6 +21,19 @@ pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     rules
 }
 
+/// The rules for what templates/container.sh sends: it probes the server, forms a cluster, and hands over before a stop.
+pub(super) fn container_rules(in_cluster: bool) -> Vec<AclRule> {
+    let mut rules = vec![allow_command("info", None)];
+    rules.extend(["pause", "unpause"].map(|sub| allow_command("client", Some(sub))));
+    if in_cluster {
+        let subcommands = ["addslots", "failover", "forget", "info", "meet", "nodes", "replicate"];
+        rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
+    } else {
+        rules.extend([allow_command("replicaof", None), allow_command("config", Some("rewrite"))]);
+    }
+    rules
+}
+
 /// The rules for what a sentinel sends to the servers that it monitors (every `redisAsyncCommand` of sentinel.c of
 /// 6.0.16, 6.2.14, 7.0.15, 7.2.6 and Valkey 8.0.1: the same set), and ROLE, which the Sentinel page on redis.io also
 /// lists. Redis 6.x has no ACL subcommands, but reads `+client|kill` as "`CLIENT` with the first argument `kill`", so

@@ -14,7 +14,7 @@ mod validate;
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::{AclRule, write_acl_line};
-use crate::spec::{NameMap, SecretRef, UserPassword, UserSpec};
+use crate::spec::{NameMap, Platform, SecretRef, UserPassword, UserSpec};
 
 use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
@@ -45,6 +45,7 @@ pub struct UserInputs<'a> {
     pub observer: Option<&'a Login>,
     /// Whether the observer may sample keys.
     pub samples_keys: bool,
+    pub platform: Platform,
     pub in_cluster: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
@@ -112,6 +113,13 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
         }
     }
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    if let Some(service) = inputs.platform.service() {
+        let has_own_rules =
+            |user: &User| inputs.declared_users.get(&user.name).is_some_and(|spec| spec.rules.is_some());
+        for user in users.iter_mut().filter(|user| !has_own_rules(user)) {
+            user.rules.retain(|rule| !matches!(&rule.value, AclRule::Command { name, sub, .. } if service.blocks(name, sub.as_deref())));
+        }
+    }
     for diagnostic in user_diagnostics {
         diagnostics.push(diagnostic.owned_by(inputs.deployment));
     }
@@ -195,8 +203,12 @@ fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
 fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let (engine, version) = (target.engine, target.versions.first);
+    let mut replication = replication_rules(engine, version);
+    if inputs.platform.has_containers() {
+        replication.extend(derived::container_rules(inputs.in_cluster));
+    }
     let logins = [
-        (inputs.replication, Derivation::Replication, replication_rules(engine, version)),
+        (inputs.replication, Derivation::Replication, replication),
         (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
         (
             inputs.observer,

@@ -9,6 +9,10 @@ use crate::servers::text;
 use crate::servers::text::acl::{AclRule, SpannedRule, read_rules};
 use crate::spec::{UserSpec, literal_secret_error};
 
+/// Those of the modules that managed services have built in.
+const MODULE_CATEGORIES: [&str; 8] =
+    ["bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"];
+
 /// Returns the user's valid ACL rules in order, and reports each invalid one.
 pub(super) fn parse_and_validate(
     inputs: &UserInputs<'_>,
@@ -52,7 +56,15 @@ pub(super) fn parse_and_validate(
             Some(("command", name)) => name.contains('.'),
             unknown => unknown.is_some(),
         };
-    rejected.retain(|rejection| !(has_modules && may_be_from_module(rejection)));
+    let is_from_service = |rejection: &validate::RejectedRule| {
+        let name = rejection.problem.unknown_kind_and_name().map(|(_, name)| name);
+        inputs.platform.is_managed()
+            && name.is_some_and(|name| {
+                name.contains('.') || MODULE_CATEGORIES.contains(&name.trim_start_matches('@'))
+            })
+    };
+    rejected
+        .retain(|rejection| !(has_modules && may_be_from_module(rejection) || is_from_service(rejection)));
     rejected.retain(|rejection| {
         let unverified =
             rejection.problem.unknown_kind_and_name().filter(|_| inputs.target.is_newer_than_catalog());

@@ -31,6 +31,7 @@ fn lower(
     });
     let sentinel = login.clone().filter(|_| rest.contains("# sentinel too"));
     let inputs = UserInputs {
+        platform: crate::spec::Platform::Hosts,
         samples_keys: false,
         keyspaces: &[],
         declared_users: &record.users,

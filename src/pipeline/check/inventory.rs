@@ -7,10 +7,10 @@ use super::CheckRun;
 use crate::diagnostic::{Diagnostic, Sources, Span, Spanned};
 use crate::import::UnknownScope;
 use crate::import::kind::is_setting_name;
-use crate::model::Model;
+use crate::model::{Model, Property};
 use crate::pipeline::Compiled;
 use crate::pipeline::existing::CheckedServer;
-use crate::servers::catalog::{Release, Target};
+use crate::servers::catalog::Release;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -39,9 +39,12 @@ impl CheckRun {
     pub(crate) fn servers(&self) -> Vec<ServerRow> {
         let mut rows = Vec::new();
         for spec in &self.specs.compiled {
-            for (name, target, copies) in spec.model.iter().flat_map(deployments) {
-                let release = Some(Release { engine: target.engine, versions: target.versions });
-                rows.push(ServerRow { copies, release, ..ServerRow::new(name, name.span, &spec.sources) });
+            for (name, release, copies) in spec.model.iter().flat_map(deployments) {
+                rows.push(ServerRow {
+                    copies,
+                    release: Some(release),
+                    ..ServerRow::new(name, name.span, &spec.sources)
+                });
             }
         }
         for (_, stack) in &self.stacks {
@@ -90,6 +93,7 @@ impl ServerRow {
         let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
             // Any other name may be a secret.
             UnknownScope::Setting(name) if name.split(' ').all(is_setting_name) => name.as_str(),
+            UnknownScope::Setting(name) if name.parse::<Property>().is_ok() => name.as_str(),
             UnknownScope::AnySetting | UnknownScope::AnyLine | UnknownScope::Setting(_) => "settings",
             UnknownScope::Version => "version",
             UnknownScope::Runtime => "runtime",
@@ -114,11 +118,14 @@ impl ServerRow {
     }
 }
 
-/// The name, target and number of nodes of each deployment and sentinel set.
-pub(super) fn deployments(model: &Model) -> impl Iterator<Item = (&Spanned<String>, &Target, usize)> {
-    let servers = model.deployments.iter().map(|set| (&set.name, &set.target, set.nodes.len()));
-    let sentinels = model.sentinels.iter().map(|set| (&set.name, &set.target, set.nodes.len()));
+/// The name, release and number of nodes of each deployment and sentinel set.
+pub(super) fn deployments(model: &Model) -> impl Iterator<Item = (&Spanned<String>, Release, usize)> {
+    let servers = model.deployments.iter().map(|set| {
+        let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
+        (&set.name, Release { versions, ..set.target.release() }, set.nodes.len())
+    });
+    let sentinels = model.sentinels.iter().map(|set| (&set.name, set.target.release(), set.nodes.len()));
     servers
         .chain(sentinels)
-        .chain(model.memcached.iter().map(|set| (&set.name, &set.target, set.nodes.len())))
+        .chain(model.memcached.iter().map(|set| (&set.name, set.target.release(), set.nodes.len())))
 }

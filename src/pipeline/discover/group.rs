@@ -60,7 +60,7 @@ impl Group {
                 server.may_be_outdated = true;
             }
         }
-        if stack.servers.is_empty() && !self.is_named() {
+        if stack.servers.is_empty() && !self.is_named() && self.format() != InputFormat::Elasticache {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image =
                 |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
@@ -70,7 +70,10 @@ impl Group {
                     || diagnostic.span().is_some_and(has_server)
             });
         }
-        (!stack.servers.is_empty() || !stack.diagnostics.is_empty()).then_some((self, stack))
+        (!stack.servers.is_empty()
+            || self.format() == InputFormat::Elasticache
+            || !stack.diagnostics.is_empty())
+        .then_some((self, stack))
     }
 
     pub(super) fn real_paths(&self) -> impl Iterator<Item = PathBuf> {
@@ -104,7 +107,7 @@ pub(super) fn read_groups(
             let dirs = group_by(inputs, |input| parent(&input.path));
             dirs.iter().flat_map(projects).map(|project| with_base_above(project, &defaults)).collect()
         }
-        InputFormat::Kubernetes => group_by(inputs, |input| parent(&input.path)),
+        InputFormat::Kubernetes | InputFormat::Elasticache => group_by(inputs, |input| parent(&input.path)),
         InputFormat::Systemd => inputs.map(|unit| unit_with_configs(unit, all)).collect(),
         _ => inputs.map(|input| Group::new([input])).collect(),
     };

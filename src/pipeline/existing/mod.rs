@@ -3,6 +3,7 @@
 
 mod lines;
 mod lower;
+pub(super) mod managed;
 mod partial;
 mod peers;
 mod release;
@@ -79,6 +80,7 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         row.unknowns.extend(limit.map(|limit| Unknown::new(UnknownScope::AnySetting, span, &limit.title)));
         all.servers.push(row);
     }
+    managed::check(stack, today, &mut all);
     super::locate::move_to_real_files(&mut all, stack);
     all
 }

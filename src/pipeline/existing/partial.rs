@@ -13,7 +13,7 @@ use crate::servers::catalog::{self, Target, memcached, sentinel};
 use crate::servers::text::conf::{ConfDirective, ConfDoc};
 
 /// In `invalid_settings`, the name of the whole table.
-const ALL_SETTINGS: &str = "config";
+pub(super) const ALL_SETTINGS: &str = "config";
 /// More reasons than this make a finding hard to read.
 const MAX_REASONS: usize = 5;
 

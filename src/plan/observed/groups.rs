@@ -11,6 +11,7 @@ use crate::plan::step::{Blocker, Operation, Step};
 use crate::plan::work::saves_data;
 use crate::plan::{Goal, plan};
 use crate::render::NodeLayout;
+use crate::spec::Platform;
 
 /// Replicas acknowledge their offset every second (`replicationCron` in replication.c).
 const MAX_LAG_SECONDS: u64 = 2;
@@ -31,7 +32,7 @@ pub(crate) fn for_drift<'m>(
     let answered: BTreeSet<String> =
         reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
     let mut unknown: BTreeSet<String> = AnyNode::all(model)
-        .filter(|node| !answered.contains(&node.name()))
+        .filter(|node| !answered.contains(&node.name()) || node.platform() != Platform::Hosts)
         .map(|node| node.group_dir())
         .collect();
     let is_unwatched =

@@ -167,13 +167,15 @@ fn connection(
 
 fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) -> EndpointData {
     let tls = nodes.first().and_then(AnyNode::tls);
+    let is_managed = nodes.iter().any(|node| node.platform().is_managed());
     let text = |text: &Spanned<String>| text.value.clone();
     let address = |node: &AnyNode<'_>| AddressData {
         host: text(&model.host(node.host()).address),
         port: node.client_port(),
     };
     EndpointData {
-        addresses: nodes.iter().map(address).collect(),
+        // A managed service has one address. Without an `endpoint`, it is a placeholder that never resolves.
+        addresses: nodes.iter().take(if is_managed { 1 } else { nodes.len() }).map(address).collect(),
         password: password.map(ToString::to_string),
         tls: tls.is_some(),
         ca_cert_file: tls.and_then(|tls| tls.ca_cert_file.as_ref()).map(text),

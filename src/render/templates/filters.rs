@@ -26,11 +26,17 @@ pub const FILTERS: &[QuotingFilter] = &[
     QuotingFilter {
         name: "json",
         about: "Any value as JSON on one line, which is also valid YAML.",
-        run: |value| {
-            serde_json::to_string(value)
-                .map(|json| escape::json(&json))
-                .map_err(|error| filter_error("json", &error))
-        },
+        run: |value| to_json("json", value),
+    },
+    QuotingFilter {
+        name: "compose",
+        about: "Like `json`, with `$` doubled: for Compose files, and for the command of a Kubernetes container.",
+        run: |value| Ok(to_json("compose", value)?.replace('$', "$$")),
+    },
+    QuotingFilter {
+        name: "hcl",
+        about: "A string of Terraform, in which nothing is interpolated.",
+        run: |value| quote_scalar("hcl", value, |text| Ok::<_, std::convert::Infallible>(escape::hcl(text))),
     },
     QuotingFilter {
         name: "python",
@@ -73,6 +79,10 @@ pub(super) fn register(environment: &mut Environment<'_>) {
     for filter in FILTERS {
         environment.add_filter(filter.name, |value: &Value| (filter.run)(value));
     }
+}
+
+fn to_json(filter: &str, value: &Value) -> Result<String, Error> {
+    serde_json::to_string(value).map(|json| escape::json(&json)).map_err(|error| filter_error(filter, &error))
 }
 
 /// Quotes a string, number or boolean, and rejects other values.

@@ -47,6 +47,8 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             added: summary.added,
             removed: summary.removed,
             slots: summary.moved_slots,
+            replaced: summary.replaced,
+            deployments: summary.changed_deployments,
         },
     })
 }
@@ -146,4 +148,6 @@ struct DiffSummaryJson {
     added: usize,
     removed: usize,
     slots: usize,
+    replaced: usize,
+    deployments: usize,
 }

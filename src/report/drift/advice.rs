@@ -1,6 +1,7 @@
 //! What to do about a node that could not be checked.
 
 use crate::live::{ConnectionDetails, Error, LoginSource, PasswordSource};
+use crate::spec::Platform;
 use crate::spec::SecretRef;
 
 /// What to do, in one sentence.
@@ -36,6 +37,13 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         }
         Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
         Error::Unsupported(_) => "check it by hand; see `cachewright explain drift#what-drift-cannot-see`",
+        Error::NoEndpoint(Platform::RedisCloud) => {
+            "add it, or for `drift` set REDIS_CLOUD_API_KEY and REDIS_CLOUD_API_SECRET"
+        }
+        Error::NoEndpoint(_) => {
+            "add it, or for `drift` use `--aws`; see `cachewright explain platforms#elasticache`"
+        }
+        Error::Service(_) => "see `cachewright explain platforms#managed-services`",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };
     help.to_owned()

@@ -124,6 +124,10 @@ fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
 /// The names of the nodes in a group.
 fn describe_nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
     if let [index] = group.node_indexes[..] {
+        let platform = report.nodes[index].node.platform();
+        if platform.is_managed() {
+            return format!("on {}", platform.title());
+        }
         return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
     }
     let ids: Vec<String> =
@@ -197,7 +201,11 @@ fn write_unchecked_nodes(report: &DriftReport<'_>, page: &mut TerminalText) {
             print(page, last_advice.take());
         }
         last_advice = advice;
-        let name = format!("  {} ({})  ", node.name(), address(report, index));
+        let name = if report.model.host(node.host()).has_address() {
+            format!("  {} ({})  ", node.name(), address(report, index))
+        } else {
+            format!("  {}  ", node.group_dir())
+        };
         page.labeled_paragraph(&name, &error.to_string());
     }
     print(page, last_advice);

@@ -10,6 +10,7 @@ mod handle;
 pub mod image;
 mod learned;
 pub(crate) mod lookup;
+pub mod managed;
 pub mod memcached;
 mod minor;
 mod reader;

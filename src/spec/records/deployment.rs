@@ -3,6 +3,7 @@
 use super::common::{
     BuildSpec, ConfigTable, CredentialsSpec, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
+use super::platform::{ContainerSpec, ManagedSpec, Platform};
 use super::service::ServiceSpec;
 use crate::diagnostic::Spanned;
 use crate::servers::catalog::VersionRange;
@@ -20,13 +21,19 @@ record! {
         version: required VersionRange,
         /// How its nodes work together.
         topology: required TopologyKind,
+        /// Where it runs (the spec's `platform` if absent).
+        platform: optional Platform,
         /// The port of its nodes (6379 if absent); further nodes on the same host count up from it.
         port: optional Port,
         /// The hosts of a standalone or cluster deployment: names under `hosts`. A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
+        /// The number of standalone servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
+        #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
+        count: optional i64,
         /// The host of the first primary in a replicated or sentinel deployment. Later, failovers decide.
         initial_primary: optional String,
-        /// The replicas' hosts; in a cluster, the number of replicas of each shard (0 if absent).
+        /// The replicas' hosts. In a cluster and on platforms without hosts, the number of replicas of each primary (0
+        /// if absent).
         replicas: optional Replicas,
         /// The number of shards of a cluster.
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 shards"))]
@@ -49,6 +56,10 @@ record! {
         install_dir: optional HostPath,
         /// The system user and the binary that run the servers.
         service: optional ServiceSpec,
+        /// The image and volumes, with Compose or Kubernetes.
+        container: optional ContainerSpec,
+        /// The node type and endpoint, on a managed service.
+        managed: optional ManagedSpec,
         /// The failure that it must survive. `check` proves that it does (nothing is proven if absent).
         survives: optional Survives,
         /// What its data is for.
@@ -113,7 +124,7 @@ impl DescribeSyntax for Replicas {
 }
 
 impl Decode for Replicas {
-    const EXPECTED: &'static str = "a list of hosts, or in a cluster a number per shard";
+    const EXPECTED: &'static str = "a list of hosts, or a number";
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {

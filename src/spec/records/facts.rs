@@ -20,5 +20,8 @@ record! {
         settings: optional ConfigTable,
         /// Commands by name, with their ACL categories; `false` if the release does not have it.
         commands: optional ConfigTable,
+        /// The parameters of ElastiCache for the family of this version, with the fields of `schemas/elasticache.toml`.
+        /// They replace the built-in ones.
+        elasticache: optional ConfigTable,
     }
 }

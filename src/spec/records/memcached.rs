@@ -1,6 +1,7 @@
 //! A deployment of memcached.
 
 use super::common::{BuildSpec, ConfigTable, Lint, NodeSpec, Purpose};
+use super::platform::{ContainerSpec, Platform};
 use super::service::ServiceSpec;
 use crate::diagnostic::Spanned;
 use crate::servers::catalog::VersionRange;
@@ -14,8 +15,13 @@ record! {
     pub struct MemcachedSpec {
         /// The version, `"1.6"` or a patch such as `"1.6.18"`.
         version: required VersionRange,
-        /// Its hosts: names under `hosts`. A host can be listed several times.
-        hosts: required Vec<Spanned<String>>,
+        /// Where it runs (the spec's `platform` if absent).
+        platform: optional Platform,
+        /// Its hosts: names under `hosts`. A host can be listed several times. Only the platform `hosts` needs it.
+        hosts: optional Vec<Spanned<String>>,
+        /// The number of servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
+        #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
+        count: optional i64,
         /// The port of its nodes (11211 if absent); further nodes on the same host count up from it.
         port: optional Port,
         /// What the servers were compiled with, if it differs from the usual build.
@@ -25,6 +31,8 @@ record! {
         install_dir: optional HostPath,
         /// The system user and the binary that run the servers.
         service: optional ServiceSpec,
+        /// The image, with Compose or Kubernetes.
+        container: optional ContainerSpec,
         /// What its data is for.
         purpose: optional Purpose,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.

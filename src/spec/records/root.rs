@@ -6,6 +6,7 @@ use super::deployment::RedisSpec;
 use super::integrations::IntegrationsSpec;
 use super::keyspace::KeyspaceSpec;
 use super::memcached::MemcachedSpec;
+use super::platform::Platform;
 use super::sentinels::SentinelsSpec;
 use crate::diagnostic::Spanned;
 use crate::spec::decode::record;
@@ -20,6 +21,10 @@ record! {
         format: required FormatVersion,
         /// What the spec describes, in one word. Rendered files mention it.
         name: required Name,
+        /// Where deployments and sentinels run, unless they have a `platform` of their own (`"hosts"` if absent).
+        platform: optional Platform,
+        /// The Kubernetes namespace (the spec's name if absent).
+        namespace: optional String,
         /// A directory with templates, relative to this file. Declare the files that they render under `artifacts`.
         templates: optional String,
         /// Files with facts about servers that this cachewright does not know, such as a newer release or your own

@@ -1,6 +1,7 @@
 //! A sentinel set, shared by the deployments that it monitors.
 
 use super::common::{BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, TlsSpec};
+use super::platform::{ContainerSpec, Platform};
 use super::service::ServiceSpec;
 use crate::diagnostic::Spanned;
 use crate::servers::catalog::{Engine, VersionRange};
@@ -16,8 +17,13 @@ record! {
         engine: optional SentinelEngine,
         /// The version: a minor (`"7.2"`) or a patch (`"7.2.6"`).
         version: required VersionRange,
-        /// Their hosts: names under `hosts`. A host can be listed several times.
-        hosts: required Vec<Spanned<String>>,
+        /// Where they run (the spec's `platform` if absent).
+        platform: optional Platform,
+        /// Their hosts: names under `hosts`. A host can be listed several times. Only the platform `hosts` needs it.
+        hosts: optional Vec<Spanned<String>>,
+        /// Their number, on platforms without hosts (as many as `hosts` lists if absent, or 3).
+        #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
+        count: optional i64,
         /// The port (26379 if absent); further sentinels on the same host count up from it.
         port: optional Port,
         /// The user that they log in as on the servers that they watch. Its permissions are derived.
@@ -36,6 +42,8 @@ record! {
         install_dir: optional HostPath,
         /// The system user and the binary that run the sentinels.
         service: optional ServiceSpec,
+        /// The image and volumes, with Compose or Kubernetes.
+        container: optional ContainerSpec,
         /// Settings of sentinel.conf that apply to the whole sentinel.
         config: optional ConfigTable,
     }

@@ -92,6 +92,8 @@ fn secret_directives_in_table(
         (Scope::MonitoredPrimary, _) => sentinel_directives(sentinel::SentinelScope::Primary).collect(),
         // memcached has no secret options: see the test below.
         (Scope::Config, Some("memcached")) => Vec::new(),
+        // A directive among the parameters of a managed service is an error.
+        (Scope::Config, _) if path.last().is_some_and(|key| key == "parameters") => Vec::new(),
         (Scope::Config, Some("sentinels")) => {
             server_directives().chain(sentinel_directives(sentinel::SentinelScope::Global)).collect()
         }

@@ -18,11 +18,20 @@ add() {
     done
 }
 cp /lib64/ld-linux-* "$root/lib64/"
-add "$redis/bin/redis-server" opt
-add "$redis/bin/redis-cli" bin
-for tool in sh bash cp grep head sleep; do add "$(command -v $tool)" bin; done
+if [ -e "$redis/bin/valkey-server" ]; then
+    add "$redis/bin/valkey-server" bin
+    add "$redis/bin/valkey-cli" bin
+else
+    add "$redis/bin/redis-server" opt
+    add "$redis/bin/redis-cli" bin
+fi
+for tool in awk bash cat chmod cp cut date df find getent grep head id ln ls mkdir mktemp mv printenv rm sed seq sh sha256sum \
+    sleep sort sync timeout tr true uname wc; do
+    add "$(PATH=/usr/bin:/bin which $tool)" bin
+done
 add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"
-echo 'root:x:0:0::/:/bin/sh' > "$root/etc/passwd"
+printf '%s\n' 'root:x:0:0::/:/bin/sh' 'redis:x:999:999::/data:/bin/sh' > "$root/etc/passwd"
+chown 999:999 "$root/data"
 
 # The official build patches the default of protected-mode. Here it is an option, unless something else sets it.
 cat > "$root/bin/redis-server" <<'SCRIPT'

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::support::files::{repo_path, tree, write};
 use crate::support::hosts::TestHosts;
-use crate::support::servers::{Engine, Servers};
+use crate::support::servers::{Engine, Server, Servers};
 use crate::support::tls::Certificates;
 use crate::support::tools::{run_successfully, tool_path};
 use crate::support::wait::{TIMEOUT, try_until, until};
@@ -26,14 +26,15 @@ struct Symptom {
     fixed: String,
 }
 
-struct Image {
-    tag: String,
+pub(crate) struct Image {
+    pub(crate) tag: String,
 }
 
 impl Image {
-    fn build() -> Self {
-        let tag = format!("cachewright-test:{}", std::process::id());
-        let servers = [Servers::get(Engine::Redis, "7.4"), Servers::get(Engine::Memcached, "1.6.18")];
+    /// `server` must be one of the conda builds.
+    pub(crate) fn build(server: &Server) -> Self {
+        let tag = format!("cachewright-test:{}-{}", std::process::id(), fastrand::u32(..));
+        let servers = [server, Servers::get(Engine::Memcached, "1.6.18")];
         let dirs = servers.map(|server| server.binary.ancestors().nth(2).unwrap());
         let script = repo_path("tests/servers/containers/build-image.sh");
         run_successfully(Command::new("sh").arg(script).arg(&tag).args(dirs));
@@ -100,7 +101,7 @@ impl Drop for Project {
 #[ignore = "needs Docker: run scripts/test --hosts"]
 fn only_faulty_cases_show_their_symptom_as_root() {
     let symptoms: BTreeMap<String, Symptom> = toml::from_str(include_str!("symptoms.toml")).unwrap();
-    let (image, tls) = (Image::build(), Certificates::generate());
+    let (image, tls) = (Image::build(Servers::get(Engine::Redis, "7.4")), Certificates::generate());
     let confirm = |(name, Symptom { observe, faulty, fixed }): (&String, &Symptom)| {
         for (variant, expected, other) in [("", faulty, fixed), ("fixed", fixed, faulty)] {
             let case = repo_path("tests/data/cases").join(name).join(variant);

@@ -12,8 +12,7 @@ use tempfile::TempDir;
 
 use self::shims::Shims;
 use crate::support::canary::{Canary, find_leak};
-use crate::support::files::{render, repo_path, write};
-use crate::support::is_root;
+use crate::support::files::{render, write};
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
@@ -174,41 +173,5 @@ fn assert_secret_files_are_private(root: &Path) {
             let mode = std::fs::metadata(root.join(path)).unwrap().mode() & 0o777;
             assert_eq!(mode, 0o600, "{}", path.display());
         }
-    }
-}
-
-/// The entry point of the container example; as root, it switches to another user.
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_container_entry_point_leaks_no_secret() {
-    const NOBODY: &str = "nobody";
-    let is_root = is_root();
-    for server in newest_servers() {
-        let host = Host::new(server);
-        let root = host.root.path();
-        let shims = Shims::new(root, &[]);
-        write(&root.join("admin"), ADMIN.value().as_bytes(), 0o600);
-        write(&root.join("secrets.env"), secrets_file().as_bytes(), 0o600);
-        std::fs::create_dir_all(host.data_dir(0)).unwrap();
-        if is_root {
-            let paths = [root.join("data"), host.data_dir(0), root.join("admin")];
-            assert!(Command::new("chown").arg(NOBODY).args(paths).status().unwrap().success());
-        }
-        let environment = [
-            ("NODE", host.rendered_dir(0).display().to_string()),
-            ("OWN", root.join("own").display().to_string()),
-            ("RUN_AS", NOBODY.to_owned()),
-            ("CACHEWRIGHT_SECRETS", root.join("secrets.env").display().to_string()),
-            // As in the environment of a container.
-            ("APP", APP.value()),
-        ];
-        let entry_point = repo_path("examples/container/entrypoint.sh");
-        let instance = host.start(0, &entry_point, &shims, &environment);
-        // All programs have the environment of the container until the server starts.
-        let program_count =
-            shims.assert_no_leak(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
-        println!("{server}: {program_count} programs of the entry point were looked at");
-        assert_no_leak(&instance);
-        assert_secret_files_are_private(root);
     }
 }

@@ -12,6 +12,7 @@ mod flow;
 mod join;
 mod lexer;
 mod programs;
+mod rendered;
 mod state;
 mod syntax;
 #[cfg(test)]

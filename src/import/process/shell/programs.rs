@@ -6,6 +6,7 @@ use std::rc::Rc;
 use super::facts::{FACTS, Wrapper};
 use super::join::scope_of;
 use super::lexer::Lexer;
+use super::rendered::is_container_script;
 use super::state::{Binding, Call, Interpreter, STEP, Status, add_unknowns};
 use super::text::{base_name, has_flag, printable, quoted, strs, words};
 use crate::diagnostic::MappedText;
@@ -107,6 +108,7 @@ impl Interpreter<'_, '_> {
                 let path = self.find_program(file).or_else(|| self.resolve(file));
                 self.span = file.span();
                 match self.read_script(file, path.as_deref()) {
+                    Ok(script) if is_container_script(&script) => self.run_container_script(&rest[1..]),
                     Ok(script) => self.run_script(dialect, &script, rest, true),
                     Err(_) if (self.is_target)(file) => self.start_target(rest),
                     Err(reason) => self.unknown_script(&reason),
@@ -217,7 +219,7 @@ impl Interpreter<'_, '_> {
         self.spend(names.map(|length| length + STEP).sum::<usize>() + self.state.files.clone_size())
     }
 
-    fn start_target(&mut self, args: &[MappedText]) -> Status {
+    pub(super) fn start_target(&mut self, args: &[MappedText]) -> Status {
         let is_restart = self
             .state
             .calls

@@ -1,0 +1,19 @@
+//! Detects what a platform cannot do. Lowering reports the versions, node types and parameters of managed services.
+
+mod containers;
+mod managed;
+
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin};
+use crate::model::Model;
+
+rule!(builtin::UNSUPPORTED_ON_PLATFORM);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(containers::check(model));
+    diagnostics.extend(managed::check(model));
+}
+
+fn unsupported(span: Span, title: impl Into<String>, help: impl Into<String>) -> Diagnostic {
+    Diagnostic::new(RULE, span, title).help(help.into())
+}

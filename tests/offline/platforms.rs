@@ -1,0 +1,302 @@
+//! One spec on platforms other than hosts: what is rendered, what is refused, and what an edit costs.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::cli::{run_in, transcript};
+use crate::support::files::{repo_path, tree, write};
+
+fn examples() -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    for (path, bytes) in tree(&repo_path("examples/platforms")) {
+        write(&dir.path().join(path), &bytes, 0o644);
+    }
+    dir
+}
+
+/// Writes `edited.toml`, a layer on top of one of the examples.
+fn add_layer(dir: &Path, base: &str, text: &str) {
+    std::fs::write(
+        dir.join("edited.toml"),
+        format!("format = 1\nname = 'shop'\nextends = ['{base}.toml']\n{text}\n"),
+    )
+    .unwrap();
+}
+
+#[test]
+fn the_rendered_files_have_no_finding() {
+    let dir = examples();
+    for (platform, file) in [
+        ("compose", "compose.yaml"),
+        ("kubernetes", "sessions/kubernetes.yaml"),
+        ("elasticache", "elasticache.tf"),
+    ] {
+        assert_eq!(
+            run_in(dir.path(), &["render", &format!("{platform}.toml"), "-o", platform]).code,
+            Some(0)
+        );
+        // `check` skips a directory that it knows to be rendered.
+        std::fs::remove_file(dir.path().join(platform).join("manifest.json")).unwrap();
+        let run = run_in(dir.path(), &["check", platform]);
+        assert!(run.out.ends_with(" servers: no findings\n") && !run.out.contains("partly"), "{run:?}");
+        let text = std::fs::read_to_string(dir.path().join(platform).join(file)).unwrap();
+        insta::with_settings!({ filters => vec![("files: \"[0-9a-f]+\"", "files: CHECKSUM")] }, { insta::assert_snapshot!(platform, text) });
+    }
+    // So the checks above have read the nodes' files.
+    let conf = dir.path().join("compose/sessions/sessions-1/redis.conf");
+    std::fs::write(&conf, std::fs::read_to_string(&conf).unwrap().replace("maxmemory 1gb", "maxmemory 4gb"))
+        .unwrap();
+    assert!(run_in(dir.path(), &["check", "compose/compose.yaml"]).out.contains("[memory-overcommitted]"));
+}
+
+#[test]
+fn what_a_platform_cannot_do_is_an_error() {
+    let (dir, mut all) = (examples(), String::new());
+    for (base, layer) in [
+        ("base", "platform = 'compose'\n[redis.catalog]\nversion = '6.0'\nconfig.daemonize = true"),
+        (
+            "kubernetes",
+            "namespace = 'My_Caches'\n[redis.sessions]\ncontainer.volume-size = '1gb'\nplatform = 'kubernetes'\n[sentinels.main]\nplatform = 'compose'",
+        ),
+        (
+            "kubernetes",
+            "[redis.a]\nversion = '7.4'\ntopology = 'replicated'\nreplicas = 1\nconfig = { save = [], maxmemory = '1gb' }\nnodes.a-1.port = 7000\ncount = 2",
+        ),
+        ("base", "platform = 'elasticache'\n[redis.sessions]\nversion = '7.1'"),
+        (
+            "elasticache",
+            "[redis.sessions]\nreplicas = 6\nmanaged = { tls = false, parameters.reserved-memory-percent = 101 }\n\
+             config = { maxmemory = '20gb', timeout = 5, io-threads = 4 }\n\
+             users.app.rules = '~session:* +get +config|get'",
+        ),
+        (
+            "redis-cloud",
+            "[redis.sessions]\nreplicas = 2\nport = 6379\nconfig = { save = ['60 1'], hz = 20 }\nusers.app.passwords.env = 'OTHER'",
+        ),
+    ] {
+        add_layer(dir.path(), base, layer);
+        all += &transcript(dir.path(), &["check", "edited.toml"]);
+    }
+    insta::assert_snapshot!(all);
+}
+
+#[test]
+fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
+    let (dir, mut all) = (examples(), String::new());
+    for (base, layer) in [
+        (
+            "elasticache",
+            "[redis.sessions]\nmanaged.node-type = 'cache.t4g.medium'\nconfig.timeout = 300\n[redis.catalog]\nport = 6380",
+        ),
+        ("elasticache", "[redis.sessions]\nversion = '7.0'"),
+        (
+            "elasticache",
+            "redis.unset = ['catalog']\n[redis.sessions]\nmanaged = { node-type = 'cache.r6gd.xlarge', snapshot-days = 1 }\nconfig.maxmemory-policy = 'noeviction'",
+        ),
+        ("redis-cloud", "[redis.sessions]\nmanaged.essentials = true"),
+        ("redis-cloud", "[redis.catalog]\nconfig.maxmemory = '256mb'\nusers.app.rules = '~product:* +@read'"),
+        (
+            "kubernetes",
+            "[redis.sessions]\ncontainer.volume-size = '20gb'\nconfig.hz = 20\n[memcached.fragments]\nconfig.threads = 2",
+        ),
+        ("compose", "platform = 'kubernetes'"),
+    ] {
+        add_layer(dir.path(), base, layer);
+        all += &transcript(dir.path(), &["diff", &format!("{base}.toml"), "edited.toml"]);
+    }
+    for platform in ["compose", "kubernetes", "elasticache", "redis-cloud"] {
+        all += &transcript(dir.path(), &["apply", &format!("{platform}.toml")]);
+    }
+    insta::assert_snapshot!(all);
+}
+
+#[test]
+fn rules_apply_to_the_defaults_of_a_service() {
+    let resource = "resource \"aws_elasticache_replication_group\" \"jobs\" {\n  engine_version = \"7.1\"\n  node_type = \"cache.m7g.large\"\n}\n";
+    let dir = crate::support::files::temp_dir_with(&[("main.tf", resource)]);
+    let spec = run_in(dir.path(), &["import", "main.tf"]).out;
+    assert!(spec.contains("maxmemory-policy = \"volatile-lru\""), "{spec}");
+    std::fs::write(
+        dir.path().join("cachewright.toml"),
+        spec.replace("[redis.jobs]\n", "[redis.jobs]\npurpose = 'queue'\n"),
+    )
+    .unwrap();
+    let run = run_in(dir.path(), &["check"]);
+    assert!(run.out.contains("[evicting-store]"), "{run:?}");
+}
+
+/// The output of `aws elasticache describe-*` by file name, with the fields of the API reference.
+fn aws_responses() -> Value {
+    let members = |count: usize| (0..count).map(|_| json!({ "CacheNodeId": "0001" })).collect::<Value>();
+    let parameter = |name, value, source| json!({ "ParameterName": name, "ParameterValue": value, "Source": source, "ChangeType": "immediate" });
+    json!({
+        "groups": { "ReplicationGroups": [{
+            "ReplicationGroupId": "sessions", "ClusterEnabled": true, "AutomaticFailover": "enabled", "MultiAZ": "enabled",
+            "NodeGroups": [{ "NodeGroupMembers": members(2) }], "ConfigurationEndpoint": { "Address": "sessions.example.com", "Port": 6379 },
+            "CacheNodeType": "cache.r7g.large", "SnapshotRetentionLimit": 3, "TransitEncryptionEnabled": true, "AuthTokenEnabled": false,
+            "UserGroupIds": ["web"], "AtRestEncryptionEnabled": false, "TransitEncryptionMode": "required",
+        }] },
+        "clusters": { "CacheClusters": [{
+            "CacheClusterId": "sessions-0001-001", "ReplicationGroupId": "sessions", "Engine": "valkey", "EngineVersion": "8.2.0",
+            "CacheParameterGroup": { "CacheParameterGroupName": "tuned" },
+        }] },
+        "tuned": { "Parameters": [
+            parameter("timeout", "300", "user"), parameter("reserved-memory-percent", "30", "user"), parameter("cluster-enabled", "yes", "user"),
+            parameter("maxmemory-policy", "volatile-lru", "system"), parameter("a-new-one", "1", "system"),
+        ] },
+        "users": { "Users": [{
+            "UserId": "web-app", "UserName": "app", "Engine": "valkey", "AccessString": "on ~app:* -@all +@read +@write -@dangerous",
+            "UserGroupIds": ["web"], "Authentication": { "Type": "password", "PasswordCount": 1 },
+        }] },
+    })
+}
+
+#[test]
+fn an_import_from_aws_has_no_drift_and_each_changed_field_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |responses: &Value, args: &str| {
+        for (name, response) in responses.as_object().unwrap() {
+            write(&dir.path().join(format!("aws/{name}.json")), response.to_string().as_bytes(), 0o644);
+        }
+        run_in(dir.path(), &args.split(' ').collect::<Vec<_>>())
+    };
+    let import = run(&aws_responses(), "import aws -o cachewright.toml");
+    assert_eq!(import.code, Some(0), "{import:?}");
+    insta::assert_snapshot!(std::fs::read_to_string(dir.path().join("cachewright.toml")).unwrap());
+    let group = "/groups/ReplicationGroups/0";
+    let shard = |size: usize| json!({ "NodeGroupMembers": vec![json!({}); size] });
+    for (pointer, value, subject) in [
+        // The service rewrites access strings.
+        ("/users/Users/0/AccessString".to_owned(), json!("on +@write +@read -@dangerous ~app:*"), "no drift"),
+        ("/users/Users/0/AccessString".to_owned(), json!("on ~* +@read +@write -@dangerous"), "user app"),
+        ("/users/Users/0/AccessString".to_owned(), json!("~app:* +@read +@write -@dangerous"), "user app"),
+        ("/clusters/CacheClusters/0/EngineVersion".to_owned(), json!("8.1.0"), "version"),
+        ("/tuned/Parameters/0/ParameterValue".to_owned(), json!("0"), "timeout"),
+        ("/tuned/Parameters/1/ParameterValue".to_owned(), json!("25"), "reserved-memory-percent"),
+        ("/tuned/Parameters/3/ParameterValue".to_owned(), json!("noeviction"), "maxmemory-policy"),
+        (format!("{group}/CacheNodeType"), json!("cache.r7g.xlarge"), "node-type"),
+        (format!("{group}/ClusterEnabled"), json!(false), "topology"),
+        (format!("{group}/NodeGroups"), json!([shard(2), shard(2)]), "shards"),
+        (format!("{group}/NodeGroups"), json!([shard(3)]), "replicas"),
+        (format!("{group}/MultiAZ"), json!("disabled"), "multi-az"),
+        (format!("{group}/SnapshotRetentionLimit"), json!(0), "snapshots"),
+        (format!("{group}/TransitEncryptionEnabled"), json!(false), "tls"),
+        (format!("{group}/ConfigurationEndpoint/Port"), json!(6380), "port"),
+        (format!("{group}/AtRestEncryptionEnabled"), json!(true), "encryption-at-rest"),
+        (format!("{group}/UserGroupIds"), json!([]), "user default"),
+    ] {
+        let mut responses = aws_responses();
+        *responses.pointer_mut(&pointer).unwrap() = value;
+        let drift = run(&responses, "drift --aws aws");
+        assert!(
+            drift.code == Some((subject != "no drift").into()) && drift.out.contains(subject),
+            "{pointer}: {}",
+            drift.combined_output()
+        );
+    }
+    std::fs::remove_file(dir.path().join("aws/tuned.json")).unwrap();
+    let drift = run_in(dir.path(), &["drift", "--aws", "aws"]);
+    assert!(drift.code == Some(3) && drift.out.contains("all settings"), "{drift:?}");
+    // Rendering would reset the parameters.
+    std::fs::write(dir.path().join("partial.toml"), run_in(dir.path(), &["import", "aws"]).out).unwrap();
+    let check = run_in(dir.path(), &["check", "partial.toml"]);
+    assert!(check.code == Some(1) && check.out.contains("to-do = \"parameters\""), "{check:?}");
+}
+
+#[test]
+fn terraform_in_all_its_forms_is_read_without_showing_a_password() {
+    let group =
+        |arguments: &str| format!("resource aws_elasticache_replication_group r {{\n{arguments}\n}}\n");
+    let known = "engine_version = \"7.1\"\nnode_type = \"cache.m7g.large\"";
+    let with = |arguments: &str| group(&format!("{known}\n{arguments}"));
+    let plan = |kind: &str| {
+        let resource = json!({ "mode": "managed", "type": kind, "address": format!("{kind}.a"), "values": { "name": "a" } });
+        json!({ "variables": { "a": { "value": "hunter2" } }, "planned_values": { "root_module": { "resources": [resource] } } }).to_string()
+    };
+    let minified = json!({
+        "variable": { "a": { "default": "hunter2" } },
+        "resource": { "aws_elasticache_cluster": { "c": { "engine": "redis", "engine_version": "7.4" } } },
+    });
+    let user = "resource \"aws_elasticache_user\" \"u\" {\npasswords = [\"short\", \"hunter2${var.a}\"]\n}\n";
+    for (files, expected) in [
+        (vec![("a.tf", format!("\u{feff}{}", with("auth_token = \"\"")))], "1 server: no findings"),
+        (vec![("a.tf", with("auth_token = random_password.a.result"))], "passwords with TLS"),
+        (vec![("a.tf", with("num_cache_clusters = -9223372036854775808"))], "at least its primary"),
+        (
+            vec![("a.tf", with("num_node_groups = 2\nautomatic_failover_enabled = false"))],
+            "needs automatic failover",
+        ),
+        (vec![("a.tf", group("engine_version = \"7.x\""))], "not a version"),
+        (
+            vec![
+                ("a.tf", with("num_cache_clusters = 2\nautomatic_failover_enabled = true")),
+                ("override.tf", group("multi_az_enabled = true")),
+            ],
+            "1 server: no findings",
+        ),
+        (vec![("a.tf", user.to_owned())], "16 to 128 characters"),
+        (vec![("a.tf.json", minified.to_string())], "does not have Redis 7.4"),
+        (vec![("plan.json", plan("aws_elasticache_serverless_cache"))], "only reads node-based"),
+        (vec![("plan.json", plan("aws_vpc"))], "no Redis"),
+    ] {
+        let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
+        let dir = crate::support::files::temp_dir_with(&files);
+        let output =
+            run_in(dir.path(), &["check", if files.len() == 1 { files[0].0 } else { "." }]).combined_output();
+        assert!(output.contains(expected) && !output.contains("hunter2"), "{files:?}: {output}");
+    }
+}
+
+#[test]
+fn learned_parameters_replace_the_built_in_ones() {
+    let dir = examples();
+    let parameter = |name, value, allowed| json!({ "ParameterName": name, "ParameterValue": value, "AllowedValues": allowed, "IsModifiable": true, "ChangeType": "immediate" });
+    let parameters = [
+        parameter("cluster-enabled", "no", "yes,no"),
+        parameter("maxmemory-policy", "volatile-lru", "allkeys-lru,noeviction,volatile-lru"),
+        parameter("hz", "10", "1-50"),
+    ];
+    let response =
+        json!({ "EngineDefaults": { "CacheParameterGroupFamily": "redis7", "Parameters": parameters } });
+    std::fs::write(dir.path().join("defaults.json"), response.to_string()).unwrap();
+    assert_eq!(run_in(dir.path(), &["learn", "--aws", "defaults.json", "-o", "redis7.toml"]).code, Some(0));
+    add_layer(
+        dir.path(),
+        "elasticache",
+        "facts = ['redis7.toml']\n[redis]\ncatalog.config.hz = 20\nsessions.config.hz = 60",
+    );
+    let out = run_in(dir.path(), &["check", "edited.toml"]).out;
+    assert!(
+        out.contains("does not accept `60`")
+            && out.contains("`notify-keyspace-events` cannot be set")
+            && out.contains("2 errors"),
+        "{out}"
+    );
+}
+
+#[test]
+fn deeply_nested_terraform_is_no_crash() {
+    for (open, close, count) in [
+        ("(", ")", 20_000),
+        ("[", "]", 20_000),
+        ("!", "", 20_000),
+        ("a ? b : ", "", 20_000),
+        ("\"${", "}\"", 20_000),
+        ("(", ")", 200_000),
+    ] {
+        let text = format!(
+            "resource \"aws_elasticache_cluster\" \"a\" {{\n  port = {}1{}\n}}\n",
+            open.repeat(count),
+            close.repeat(count)
+        );
+        let run = run_in(crate::support::files::temp_dir_with(&[("main.tf", &text)]).path(), &["check", "."]);
+        assert!(
+            run.code == Some(3) && run.out.contains("partly-checked"),
+            "{open}: {:?} {}",
+            run.code,
+            run.err
+        );
+    }
+}

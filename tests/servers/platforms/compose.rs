@@ -1,0 +1,166 @@
+//! Runs the Compose output on a real Docker engine, under a client that writes all the time.
+
+use std::process::Command;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
+use crate::containers::Image;
+use crate::support::cli::{cachewright, capture, stdout_and_stderr};
+use crate::support::files::set_mode;
+use crate::support::servers::{Engine, Server, Servers};
+use crate::support::tools::tool_path;
+use crate::support::wait::{TIMEOUT, try_until, until};
+use crate::support::writer::{Route, Writer};
+
+struct Project {
+    dir: TempDir,
+    network: Network,
+    _image: Image,
+}
+
+impl Project {
+    fn new(server: &Server, spec: impl Fn(&str) -> String) -> Self {
+        let image = Image::build(server);
+        let dir = TempDir::with_prefix("cachewright-").unwrap();
+        set_mode(dir.path(), 0o755);
+        std::fs::write(dir.path().join("cachewright.toml"), spec(&image.tag)).unwrap();
+        render(dir.path(), "cachewright.toml");
+        Project { dir, network: Network::create(), _image: image }
+    }
+
+    fn command(&self, args: &[&str]) -> Command {
+        let services = self.network.addresses().into_iter();
+        let services = services
+            .map(|(name, address)| (name, json!({ "networks": { "default": { "ipv4_address": address } } })));
+        let network = json!({ "external": true, "name": self.network.name });
+        let addresses = json!({ "services": services.collect::<serde_json::Map<_, _>>(), "networks": { "default": network } });
+        std::fs::write(self.dir.path().join("addresses.yaml"), addresses.to_string()).unwrap();
+        let mut command = Command::new(tool_path("compose/bin/docker-compose"));
+        command.args([
+            "--progress=quiet",
+            "-p",
+            &self.network.name,
+            "-f",
+            "out/compose.yaml",
+            "-f",
+            "addresses.yaml",
+        ]);
+        command.args(args).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
+        command
+    }
+
+    #[track_caller]
+    fn run(&self, args: &[&str]) {
+        let output = self.command(args).output().unwrap();
+        assert!(output.status.success(), "{args:?}: {}", stdout_and_stderr(&output));
+    }
+
+    #[track_caller]
+    fn up(&self, services: &[&str]) {
+        self.run(&[&["up", "--wait", "--wait-timeout=180", "--no-deps"], services].concat());
+    }
+
+    fn probe(&self, service: &str, probe: &str) -> (bool, String) {
+        let output =
+            self.command(&["exec", service, "sh", "/tmp/cachewright/container.sh", probe]).output().unwrap();
+        (output.status.success(), stdout_and_stderr(&output))
+    }
+
+    #[track_caller]
+    fn assert_no_drift(&self) {
+        let via = self.network.addresses().into_iter().map(|(name, address)| {
+            let port = if name.starts_with("sentinels") { 26379 } else { 6379 };
+            format!("--via={name}:{port}={address}:{port}")
+        });
+        let mut command = cachewright();
+        command.arg("drift").args(via).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
+        let mut last = String::new();
+        let is_clean = try_until(TIMEOUT, || {
+            let run = capture(&mut command);
+            last = run.combined_output();
+            (run.code == Some(0)).then_some(())
+        });
+        assert!(is_clean.is_some(), "{last}");
+    }
+}
+
+impl Drop for Project {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", stdout_and_stderr(&self.command(&["logs", "--tail=60"]).output().unwrap()));
+        }
+        let _ = self.command(&["down", "--volumes", "--timeout=0"]).output();
+    }
+}
+
+/// The first start, a replacement of each container with a new address, and a restart of all with exchanged addresses.
+fn loses_no_write(topology: Topology, server: &Server) {
+    let project = Project::new(server, |image| spec("compose", topology, server, image));
+    let (nodes, network) = (topology.nodes(), &project.network);
+    nodes.iter().zip(10..).for_each(|(node, number)| drop(network.assign(node, number)));
+    let writer = Writer::spawn(topology.route(str::to_owned), network.access.clone());
+    project.up(&[]);
+    writer.wait_for_round();
+
+    for (node, number) in nodes.iter().zip(20..) {
+        network.assign(node, number);
+        project.up(&[node]);
+    }
+    writer.wait_for_round();
+    // A failover by timeout would take longer.
+    let stall = writer.longest_stall();
+    assert!(stall.as_secs() < 10, "no writes for {stall:?}");
+
+    project.run(&["down"]);
+    // Every replica finds another shard's node, or a sentinel, at the old address of its primary.
+    nodes.iter().cycle().skip(2).zip(20..26).for_each(|(node, number)| drop(network.assign(node, number)));
+    project.up(&[]);
+    println!("{stall:?} without writes in the replacement; then {:?}", writer.finish());
+    project.assert_no_drift();
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --hosts"]
+fn a_sentinel_set_loses_no_write_as_root() {
+    loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --hosts"]
+fn a_cluster_loses_no_write_as_root() {
+    loses_no_write(Topology::Cluster, Servers::get(Engine::Valkey, "9.1.0"));
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --long --hosts"]
+fn long_run_other_versions_lose_no_write_as_root() {
+    loses_no_write(Topology::Sentinel, Servers::get(Engine::Valkey, "9.1.0"));
+    for version in ["6.2", "8.8"] {
+        loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, version));
+        loses_no_write(Topology::Cluster, Servers::get(Engine::Redis, version));
+    }
+}
+
+#[test]
+#[ignore = "needs Docker: run scripts/test --hosts"]
+fn a_loading_server_is_alive_but_not_ready_as_root() {
+    let project = Project::new(Servers::get(Engine::Redis, "7.4"), |image| {
+        format!(
+            "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
+             container.image = '{image}'\nusers.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
+             config = {{ key-load-delay = 30_000, loading-process-events-interval-bytes = 1024 }}\n\
+             [memcached.fragments]\nversion = '1.6'\ncontainer.image = '{image}'\n"
+        )
+    });
+    project.network.assign("cache-0", 10);
+    project.network.assign("fragments-0", 11);
+    project.up(&[]);
+    Writer::start(Route::Servers(vec!["cache-0:6379".to_owned()]), project.network.access.clone()).finish();
+    project.run(&["restart", "cache-0"]);
+    until("it loads", || project.probe("cache-0", "ready") == (false, "it is loading its data\n".to_owned()));
+    assert!(project.probe("cache-0", "alive").0);
+    project.run(&["exec", "cache-0", "sh", "-c", "for file in /proc/[0-9]*/comm; do ! grep -q redis-server $file || kill -STOP $(echo $file | tr -dc 0-9); done"]);
+    assert!(!project.probe("cache-0", "alive").0);
+}

@@ -1,0 +1,43 @@
+//! Servers that block CONFIG, as managed services do.
+
+use crate::support::cli::run_in;
+use crate::support::files::temp_dir_with;
+use crate::support::servers::{Engine, Servers};
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn what_info_shows_is_used_and_the_rest_is_unknown() {
+    let config =
+        "rename-command CONFIG \"\"\nmaxmemory 100mb\nmaxmemory-policy volatile-lru\nprotected-mode no";
+    let server = Servers::get(Engine::Redis, "7.0").launch().lines(config.lines()).start();
+    let spec = |platform: &str, policy: &str| {
+        format!(
+            "format = 1\nname = 'test'\nhosts.a.address = '127.0.0.1'\n[redis.cache]\nversion = '7.0'\ntopology = 'standalone'\n\
+             hosts = ['a']\nport = {}\nplatform = '{platform}'\nconfig = {{ maxmemory = '100mb', maxmemory-policy = '{policy}' }}\n\
+             managed = {{ endpoint = '127.0.0.1', tls = false, node-type = 'cache.t4g.micro' }}\n",
+            server.port()
+        )
+    };
+    let run = |spec: &str, args: &str| {
+        let run =
+            run_in(temp_dir_with(&[("cachewright.toml", spec)]).path(), &args.split(' ').collect::<Vec<_>>());
+        (run.code.unwrap(), run.combined_output())
+    };
+    for (platform, policy, args, code, text) in [
+        ("hosts", "allkeys-lru", "drift", 3, "volatile-lru"),
+        ("hosts", "volatile-lru", "drift", 3, "no drift on 1 node"),
+        ("elasticache", "allkeys-lru", "drift", 1, "volatile-lru"),
+        ("elasticache", "volatile-lru", "drift", 0, "no drift"),
+        ("elasticache", "volatile-lru", "analyze --for 100ms", 0, ""),
+        (
+            "hosts",
+            "",
+            &format!("import --url redis://127.0.0.1:{}", server.port()),
+            3,
+            "maxmemory-policy = \"volatile-lru\"",
+        ),
+    ] {
+        let (actual, output) = run(&spec(platform, policy), args);
+        assert!(actual == code && output.contains(text), "{platform} {args}: {actual}\n{output}");
+    }
+}

@@ -1,0 +1,135 @@
+//! The output for platforms other than hosts, given to the programs that consume it.
+
+mod compose;
+mod hidden_settings;
+mod kubernetes;
+mod redis_cloud;
+mod terraform;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::cli::run_in;
+use crate::support::files::repo_path;
+use crate::support::servers::Server;
+use crate::support::tools::run_successfully;
+use crate::support::writer::{Access, Route};
+
+const PASSWORD: &str = "0123456789abcdef";
+const VARIABLES: [&str; 4] = ["APP_PASSWORD", "OBSERVER_PASSWORD", "REPLICA_PASSWORD", "SENTINEL_PASSWORD"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Topology {
+    Sentinel,
+    Cluster,
+}
+
+#[track_caller]
+fn render(dir: &Path, spec: &str) {
+    let run = run_in(dir, &["render", spec, "-o", "out"]);
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
+}
+
+fn render_example(dir: &Path, platform: &str) {
+    render(dir, repo_path(&format!("examples/platforms/{platform}.toml")).to_str().unwrap());
+}
+
+/// A deployment `cache` that saves its data, with a user `app`.
+fn spec(platform: &str, topology: Topology, server: &Server, image: &str) -> String {
+    let (engine, version) = (server.engine.name(), server.minor());
+    let common = format!("version = '{version}'\ncontainer.image = '{image}'");
+    let topology = match topology {
+        Topology::Cluster => "topology = 'cluster'\nshards = 3\nreplicas = 1".to_owned(),
+        Topology::Sentinel => format!(
+            "topology = 'sentinel'\nreplicas = 2\nsentinel = {{ set = 'main', quorum = 2, down-after-milliseconds = 10000 }}\n\
+             [sentinels.main]\n{common}\nauth = {{ user = 'sentinel', password.env = 'SENTINEL_PASSWORD' }}"
+        ),
+    };
+    format!(
+        "format = 1\nname = 'test'\nplatform = '{platform}'\nlints.open-sentinels = 'allow'\n[{engine}.cache]\n{common}\n\
+         config = {{ maxmemory = '64mb', appendonly = true }}\n\
+         replication = {{ user = 'replica', password.env = 'REPLICA_PASSWORD' }}\n\
+         observer = {{ user = 'observer', password.env = 'OBSERVER_PASSWORD' }}\n\
+         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n{topology}\n"
+    )
+}
+
+impl Topology {
+    /// In the order in which a StatefulSet replaces them.
+    fn nodes(self) -> Vec<String> {
+        let workloads: &[(&str, usize)] = match self {
+            Topology::Sentinel => &[("cache", 3), ("sentinels-main", 3)],
+            Topology::Cluster => &[("cache-1", 2), ("cache-2", 2), ("cache-3", 2)],
+        };
+        workloads
+            .iter()
+            .flat_map(|(name, count)| (0..*count).rev().map(move |index| format!("{name}-{index}")))
+            .collect()
+    }
+
+    /// `host` gives the name of a node in DNS.
+    fn route(self, host: impl Fn(&str) -> String) -> Route {
+        let nodes = self.nodes();
+        match self {
+            Topology::Sentinel => {
+                Route::Sentinels(nodes[3..].iter().map(|node| format!("{}:26379", host(node))).collect())
+            }
+            Topology::Cluster => {
+                Route::Servers(nodes.iter().map(|node| format!("{}:6379", host(node))).collect())
+            }
+        }
+    }
+}
+
+/// A Docker network without a route to the outside, in which the test chooses the addresses.
+struct Network {
+    name: String,
+    prefix: String,
+    access: Access,
+}
+
+impl Network {
+    fn create() -> Self {
+        let name = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
+        let create = |prefix: &String| {
+            let subnet = format!("--subnet={prefix}.0/24");
+            Command::new("docker")
+                .args(["network", "create", "--internal", &subnet, &name])
+                .output()
+                .unwrap()
+                .status
+                .success()
+        };
+        let prefix = (0..20).map(|_| format!("10.213.{}", fastrand::u8(..))).find(create).unwrap();
+        let access = Access {
+            user: "app".to_owned(),
+            password: PASSWORD.to_owned(),
+            tls: None,
+            names: Default::default(),
+        };
+        Network { name, prefix, access }
+    }
+
+    /// Clients of the test resolve the name at once.
+    fn assign(&self, host: &str, number: usize) -> String {
+        let address = format!("{}.{number}", self.prefix);
+        self.access.names.write().unwrap().insert(host.to_owned(), address.clone());
+        address
+    }
+
+    fn addresses(&self) -> BTreeMap<String, String> {
+        self.access.names.read().unwrap().clone()
+    }
+}
+
+impl Drop for Network {
+    fn drop(&mut self) {
+        let _ = Command::new("docker").args(["network", "rm", &self.name]).output();
+    }
+}
+
+#[track_caller]
+fn docker(args: &[&str]) -> String {
+    run_successfully(Command::new("docker").args(args))
+}

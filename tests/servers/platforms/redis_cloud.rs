@@ -1,0 +1,236 @@
+//! Tests the Redis Cloud support against the vendor's OpenAPI description and sample responses, which are in its crate.
+//! A small HTTP server answers with those.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use serde_json::{Value, json};
+
+use crate::support::cli::{Run, cachewright, capture};
+use crate::support::files::{repo_path, tree};
+use crate::support::tools::tool_path;
+
+const SECRET: &str = "secret-key-canary";
+const PRO: &str = "/v1/subscriptions/111111/databases";
+const ESSENTIALS: &str = "/v1/fixed/subscriptions/111111/databases";
+
+fn fixture(name: &str) -> Value {
+    serde_json::from_slice(
+        &std::fs::read(tool_path(&format!("redis-cloud/tests/fixtures/{name}.json"))).unwrap(),
+    )
+    .unwrap()
+}
+
+#[derive(Default)]
+struct State {
+    responses: BTreeMap<String, Value>,
+    /// Sent first, one for each request.
+    failures: Vec<&'static str>,
+}
+
+struct Api {
+    url: String,
+    state: Arc<Mutex<State>>,
+}
+
+impl Api {
+    fn start() -> Self {
+        let description = fixture("cloud_openapi");
+        let example = |schema: &str| description["components"]["schemas"][schema]["example"].clone();
+        let (mut pro, mut roles) = (example("AccountSubscriptionDatabases"), example("AccountACLRoles"));
+        pro["subscription"][0]["databases"]
+            .as_array_mut()
+            .unwrap()
+            .splice(1.., [fixture("cloud/samples/pro_database")]);
+        roles["roles"][0]["redisRules"][0]["databases"][0]["databaseId"] = 222_333.into();
+        let responses = [
+            (
+                "/v1/subscriptions",
+                json!({ "subscriptions": [fixture("cloud/samples/pro_subscriptions")["subscriptions"][0]] }),
+            ),
+            ("/v1/fixed/subscriptions", json!({ "subscriptions": [{ "id": 111_111 }] })),
+            (PRO, pro),
+            (ESSENTIALS, fixture("cloud/samples/fixed_databases")),
+            ("/v1/acl/users", example("AccountACLUsers")),
+            ("/v1/acl/roles", roles),
+            ("/v1/acl/redisRules", example("AccountACLRedisRules")),
+        ];
+        for (path, _) in &responses {
+            assert!(
+                description["paths"][path.replace("111111", "{subscriptionId}")]["get"].is_object(),
+                "{path}"
+            );
+        }
+        let responses = responses.into_iter().map(|(path, response)| (path.to_owned(), response)).collect();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let api = Api {
+            url: format!("http://{}/v1", listener.local_addr().unwrap()),
+            state: Arc::new(Mutex::new(State { responses, failures: Vec::new() })),
+        };
+        let state = Arc::clone(&api.state);
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let head: Vec<String> = BufReader::new(&stream)
+                    .lines()
+                    .map_while(Result::ok)
+                    .take_while(|line| !line.is_empty())
+                    .collect();
+                let (status, body) = state.lock().unwrap().answer(&head);
+                let _ = write!(
+                    stream,
+                    "HTTP/1.1 {status}\r\nconnection: close\r\nretry-after: 0\r\ncontent-length: {}\r\n\r\n{body}",
+                    body.len()
+                );
+            }
+        });
+        api
+    }
+
+    fn run(&self, dir: &Path, args: &str) -> Run {
+        let keys = [
+            ("REDIS_CLOUD_API_KEY", "key"),
+            ("REDIS_CLOUD_API_SECRET", SECRET),
+            ("REDIS_CLOUD_BASE_URL", &self.url),
+        ];
+        let run = capture(cachewright().args(args.split(' ')).envs(keys).current_dir(dir));
+        assert!(
+            !run.combined_output().contains(SECRET) && !run.combined_output().contains("example-password"),
+            "{run:?}"
+        );
+        run
+    }
+}
+
+impl State {
+    /// Each page has one database, whatever the limit.
+    fn answer(&mut self, head: &[String]) -> (&'static str, String) {
+        let target = head[0].strip_prefix("GET ").unwrap().split(' ').next().unwrap();
+        assert!(
+            head.contains(&"x-api-key: key".to_owned())
+                && head.contains(&format!("x-api-secret-key: {SECRET}"))
+        );
+        if let Some(status) = self.failures.pop() {
+            return (status, "example-password".to_owned());
+        }
+        let (path, query) = target.split_once("?offset=").unwrap_or((target, ""));
+        let mut response = self.responses[path].clone();
+        let pointer = if path == PRO { "/subscription/0/databases" } else { "/subscription/databases" };
+        if let Some(databases) = response.pointer_mut(pointer) {
+            *databases = databases
+                .get(query.split('&').next().unwrap().parse::<usize>().unwrap())
+                .into_iter()
+                .cloned()
+                .collect();
+        }
+        ("200 OK", response.to_string())
+    }
+}
+
+#[test]
+#[ignore = "needs the vendor's crate: run scripts/test"]
+fn an_import_has_no_drift_and_each_changed_field_is_reported() {
+    let (api, dir) = (Api::start(), tempfile::tempdir().unwrap());
+    api.state.lock().unwrap().failures = vec!["429 Too Many Requests", "503 Service Unavailable"];
+    let import = api.run(dir.path(), "import --redis-cloud -o cachewright.toml");
+    let spec = std::fs::read_to_string(dir.path().join("cachewright.toml")).unwrap_or_default();
+    assert!(import.code == Some(0) && !spec.contains("example-password"), "{import:?}\n{spec}");
+    let drift = api.run(dir.path(), "drift");
+    assert_eq!(
+        (drift.code, drift.out.as_str()),
+        (Some(0), "no drift: 3 nodes compared\n"),
+        "{drift:?}\n{spec}"
+    );
+
+    let (pro, essentials) = ("/subscription/0/databases/1", "/subscription/databases/0");
+    for (path, pointer, value, subject) in [
+        (PRO, format!("{pro}/redisVersion"), json!("8.2"), "version"),
+        (PRO, format!("{pro}/datasetSizeInGb"), json!(3.1), "size"),
+        (PRO, format!("{pro}/dataPersistence"), json!("aof-every-write"), "persistence"),
+        (PRO, format!("{pro}/dataEvictionPolicy"), json!("volatile-lru"), "maxmemory-policy"),
+        (PRO, format!("{pro}/replication"), json!(false), "replicas"),
+        (PRO, format!("{pro}/supportOSSClusterApi"), json!(true), "topology"),
+        (PRO, format!("{pro}/publicEndpoint"), json!("example.com:12346"), "port"),
+        (PRO, format!("{pro}/security/enableTls"), json!(true), "tls"),
+        (PRO, format!("{pro}/security/enableDefaultUser"), json!(false), "default"),
+        (ESSENTIALS, format!("{essentials}/planDatasetSize"), json!(12), "size"),
+        (ESSENTIALS, format!("{essentials}/security/defaultUserEnabled"), json!(true), "default"),
+        ("/v1/acl/redisRules", "/redisRules/0/acl".to_owned(), json!("+@read ~*"), "user"),
+        ("/v1/acl/users", "/users/0/role".to_owned(), json!("another"), "user"),
+    ] {
+        let replace = |value| {
+            std::mem::replace(
+                api.state.lock().unwrap().responses.get_mut(path).unwrap().pointer_mut(&pointer).unwrap(),
+                value,
+            )
+        };
+        let old = replace(value);
+        let drift = api.run(dir.path(), "drift");
+        assert!(
+            drift.code == Some(1) && drift.out.contains(subject) && drift.out.contains("1 difference on"),
+            "{pointer}: {}",
+            drift.out
+        );
+        replace(old);
+    }
+    for status in ["401 Unauthorized", "302 Found", "200 OK"] {
+        api.state.lock().unwrap().failures = vec![status];
+        assert_eq!(api.run(dir.path(), "drift").code, Some(3), "{status}");
+    }
+}
+
+#[test]
+#[ignore = "needs the vendor's crate: run scripts/test"]
+fn the_request_bodies_match_the_description() {
+    let (description, dir) = (fixture("cloud_openapi"), tempfile::tempdir().unwrap());
+    let base = repo_path("examples/platforms/redis-cloud.toml");
+    let layer = format!(
+        "format = 1\nname = 'shop'\nextends = ['{}']\n[redis]\nsessions.managed = {{ subscription = 1, database = 2, essentials = true }}\n\
+         catalog = {{ port = 12000, managed = {{ subscription = 3, database = 4 }} }}\n",
+        base.display()
+    );
+    std::fs::write(dir.path().join("cachewright.toml"), layer).unwrap();
+    let run = capture(
+        cachewright()
+            .args(["render", "-o", "out", "--allow-path"])
+            .arg(base.parent().unwrap())
+            .current_dir(&dir),
+    );
+    assert_eq!(run.code, Some(0), "{run:?}");
+    let files = tree(&dir.path().join("out/redis-cloud"));
+    assert_eq!(files.len(), 13);
+    for (path, bytes) in
+        files.iter().filter(|(path, _)| path.extension().is_some_and(|extension| extension == "json"))
+    {
+        let mut body: Value = serde_json::from_slice(bytes).unwrap();
+        let name = match path.to_str().unwrap() {
+            "databases/sessions.create.json" => "FixedDatabaseCreateRequest",
+            "databases/sessions.update.json" => "FixedDatabaseUpdateRequest",
+            "databases/catalog.create.json" => "DatabaseCreateRequest",
+            "databases/catalog.update.json" => "DatabaseUpdateRequest",
+            _ if path.starts_with("rules") => "AclRedisRuleCreateRequest",
+            _ if path.starts_with("roles") => "AclRoleCreateRequest",
+            _ => {
+                body["password"] = "added by the user".into();
+                "AclUserCreateRequest"
+            }
+        };
+        // The description allows unknown fields, so a misspelled one would pass.
+        let mut schemas = description["components"]["schemas"].clone();
+        schemas
+            .as_object_mut()
+            .unwrap()
+            .values_mut()
+            .for_each(|schema| schema["additionalProperties"] = false.into());
+        let schema =
+            json!({ "$ref": format!("#/components/schemas/{name}"), "components": { "schemas": schemas } });
+        let errors: Vec<String> = jsonschema::draft4::new(&schema)
+            .unwrap()
+            .iter_errors(&body)
+            .map(|error| error.to_string())
+            .collect();
+        assert!(errors.is_empty(), "{}: {errors:?}", path.display());
+    }
+}
