@@ -48,9 +48,11 @@ struct ManifestEntry<'a> {
 }
 
 pub(super) fn render(model: &Model, files: &[Artifact]) -> Artifact {
+    // Every node has a copy of the same long start script.
+    let mut checksums: BTreeMap<&[u8], String> = BTreeMap::new();
     let files = files.iter().map(|file| ManifestEntry {
         path: &file.path,
-        sha256: sha256_hex(&file.bytes),
+        sha256: checksums.entry(&file.bytes).or_insert_with(|| sha256_hex(&file.bytes)).clone(),
         mode: file.mode_text(),
         install: file.install,
         deployment: &file.deployment,
