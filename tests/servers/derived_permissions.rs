@@ -3,7 +3,7 @@
 
 use crate::support::fleet::{sentinel_master_field, wait_for_replica};
 use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers, in_parallel};
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
 use cachewright::model::users::{replication_rules, sentinel_rules};
 use cachewright::servers::catalog;
@@ -92,4 +92,38 @@ fn check(server: &Server) {
 #[ignore = "needs servers: run scripts/test"]
 fn derived_permissions_are_enough() {
     in_parallel(Servers::redis_and_valkey(), check);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn transactions_survive_a_restart_although_the_default_user_is_off() {
+    let survives = |server: &Server, default: &str| {
+        let lines = ["appendonly yes", default, "user app on >pw ~* +@all"];
+        let mut instance = server.launch().lines(lines).login(Some("app"), "pw").start();
+        redis::pipe().atomic().set("a", 1).set("b", 2).exec(&mut instance.connect().unwrap()).unwrap();
+        instance.restart();
+        assert!(
+            redis::Client::open(format!("redis://{}", instance.socket_addr()))
+                .unwrap()
+                .get_connection()
+                .and_then(|mut anonymous| redis::cmd("DBSIZE").exec(&mut anonymous))
+                .is_err()
+        );
+        instance.command(&["DBSIZE"]) == redis::Value::Int(2)
+    };
+    assert!(!survives(Servers::get(Engine::Redis, "7.4"), "user default off"));
+    for server in Servers::supported().filter(|server| server.engine.is_redis_like()) {
+        let spec = format!(
+            "format = 1\nname = 't'\nhosts.a.address = '127.0.0.1'\n[{}.s]\nversion = '{}'\ntopology = 'standalone'\nhosts = ['a']\n\
+             config.appendonly = true\nusers.app = {{ passwords.env = 'A', rules = '~* +@all' }}",
+            server.engine.name(),
+            server.minor()
+        );
+        let path = std::path::Path::new("spec.toml");
+        let files = crate::support::spec_files::SpecFiles::default().with_file(path, spec).render(path);
+        let acl = files.iter().find(|file| file.path.ends_with("users.acl")).unwrap();
+        let default =
+            std::str::from_utf8(&acl.bytes).unwrap().lines().find(|line| line.starts_with("user default"));
+        assert!(survives(server, default.unwrap()), "{server}");
+    }
 }

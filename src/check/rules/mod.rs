@@ -60,6 +60,7 @@ mod large_values;
 mod listens_everywhere;
 mod log_file_called_stdout;
 mod logs_every_command;
+mod lost_transactions;
 mod low_hz;
 mod low_quorum;
 mod majority_in_one_place;

@@ -89,6 +89,10 @@ fn deployment(
             samples_keys: analyze.is_some_and(|on| on.value),
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
+            has_aof: explicit
+                .settings
+                .get("appendonly")
+                .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true)))),
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
             requirepass: requirepass.as_ref(),

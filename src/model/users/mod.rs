@@ -47,6 +47,7 @@ pub struct UserInputs<'a> {
     pub samples_keys: bool,
     pub platform: Platform,
     pub in_cluster: bool,
+    pub has_aof: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
     pub all_channels_by_default: Option<bool>,
@@ -108,7 +109,7 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
                 inputs.replication.filter(|login| login.user.is_none()).map(|login| &login.password);
             users.push(builtin_default_user(inputs.target, inputs.requirepass.or(replica_password), span));
         } else {
-            users.push(disabled_default_user(span));
+            users.push(disabled_default_user(inputs, span));
             user_diagnostics.extend(check_default_user_logins(inputs, span));
         }
     }
@@ -130,10 +131,18 @@ fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
     Spanned::new(password.value.clone().into(), password.span)
 }
 
-fn disabled_default_user(span: Span) -> User {
-    let name = Spanned::new(DEFAULT_USER.to_owned(), span);
-    let rules = vec![Spanned::new(AclRule::Off, span)];
-    User::new(name, Vec::new(), rules, Some(Derivation::Users))
+/// Servers replay the transactions in the AOF with its permissions: see the rule `lost-transactions`.
+fn disabled_default_user(inputs: &UserInputs<'_>, span: Span) -> User {
+    let permissions =
+        all_permissions(inputs.target).filter(|_| inputs.has_aof && !inputs.platform.is_managed());
+    let rules =
+        std::iter::once(AclRule::Off).chain(permissions).map(|rule| Spanned::new(rule, span)).collect();
+    User::new(Spanned::new(DEFAULT_USER.to_owned(), span), Vec::new(), rules, Some(Derivation::Users))
+}
+
+fn all_permissions(target: &Target) -> impl Iterator<Item = AclRule> {
+    let channels = derived::supports_channel_acls(target.versions.first).then_some(AclRule::AllChannels);
+    [AclRule::AllKeys].into_iter().chain(channels).chain([AclRule::AllCommands])
 }
 
 /// The users of sentinels: the observer, and the default user as it is without an ACL file.
@@ -160,11 +169,7 @@ fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>
     if passwords.is_empty() {
         rules.push(AclRule::NoPass);
     }
-    rules.push(AclRule::AllKeys);
-    if derived::supports_channel_acls(target.versions.first) {
-        rules.push(AclRule::AllChannels);
-    }
-    rules.push(AclRule::AllCommands);
+    rules.extend(all_permissions(target));
     let rules = rules.into_iter().map(|rule| Spanned::new(rule, span)).collect();
     let name = Spanned::new(DEFAULT_USER.to_owned(), span);
     User::new(name, passwords, rules, Some(Derivation::Users))

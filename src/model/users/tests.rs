@@ -41,6 +41,7 @@ fn lower(
         observer: observer.as_ref(),
         in_cluster: false,
         requirepass: None,
+        has_aof: false,
         all_channels_by_default: None,
         deployment: "d",
         sources: &sources,
