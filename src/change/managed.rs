@@ -336,9 +336,10 @@ fn user_changes(cache: Cache<'_>, live: &Logins, wanted: &Logins) -> Vec<Change>
         let is_open =
             |rules: Option<&Vec<AclRule>>| rules.is_some_and(|rules| rules.contains(&AclRule::NoPass));
         let allows_anonymous_access = is_open(live) && !is_open(wanted);
-        let note = match allows_anonymous_access {
-            true => Some("anyone can log in as this user; afterwards, clients need a password"),
-            false => wanted.is_none().then_some("its clients can no longer log in then"),
+        let note = if allows_anonymous_access {
+            Some("anyone can log in as this user; afterwards, clients need a password")
+        } else {
+            wanted.is_none().then_some("its clients can no longer log in then")
         };
         Some(Change {
             note: note.map(str::to_owned),
@@ -356,9 +357,10 @@ fn password_changes(old: &Deployment, new: &Deployment) -> Option<Change> {
         Some(a.difference(b).cloned().collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
     };
     let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
-    let note = match new.platform() == Platform::Elasticache && new.users.is_empty() && added.is_some() {
-        true => "the old one stays valid until you apply again with `auth_token_update_strategy = \"SET\"`",
-        false => "clients that use an old one can no longer log in",
+    let note = if new.platform() == Platform::Elasticache && new.users.is_empty() && added.is_some() {
+        "the old one stays valid until you apply again with `auth_token_update_strategy = \"SET\"`"
+    } else {
+        "clients that use an old one can no longer log in"
     };
     let note = removed.is_some().then(|| note.to_owned());
     (before != after).then(|| Change {

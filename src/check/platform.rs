@@ -1,7 +1,7 @@
 //! Which rules apply on which platform.
 
 use crate::diagnostic::{Diagnostic, Needs, Owner};
-use crate::model::Model;
+use crate::model::{Deployment, Model};
 use crate::spec::Platform;
 
 /// A container must listen on all of its addresses. Its network decides who reaches it.
@@ -32,7 +32,7 @@ fn owner_platform(model: &Model, diagnostic: &Diagnostic) -> Option<Platform> {
         Owner::Deployment(name) => {
             let server = model.deployments.iter().find(|deployment| deployment.name.value == *name);
             let memcached = || model.memcached.iter().find(|deployment| deployment.name.value == *name);
-            server.map(|deployment| deployment.platform()).or_else(|| Some(memcached()?.platform()))
+            server.map(Deployment::platform).or_else(|| Some(memcached()?.platform()))
         }
     }
 }

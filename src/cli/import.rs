@@ -20,6 +20,7 @@ use crate::report::table::TextTable;
 use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(super) struct ImportArgs {
     /// Configuration files (redis.conf, sentinel.conf, ACL files, memcached.conf), manifests of Kubernetes, compose files,
     /// Terraform, or the output of `aws elasticache describe-*`; `-` reads standard input
@@ -141,7 +142,7 @@ fn write_spec<'v>(
     exit: Exit,
     output: &mut Output,
 ) -> Result<Exit, String> {
-    let variables = Vec::from_iter(variables);
+    let variables: Vec<_> = variables.collect();
     if !variables.is_empty() {
         output.eprint(format!("the servers need these variables: {}\n", variables.join(", ")));
     }

@@ -133,9 +133,9 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
                 ("shard", number(member.shard.id.0)),
                 ("role", text(member.role.name())),
             ];
-            subtable(group, "pins", span)
-                .into_iter()
-                .for_each(|pins| pins.set(&node.id.0, table(pin.clone(), span), span));
+            if let Some(pins) = subtable(group, "pins", span) {
+                pins.set(&node.id.0, table(pin, span), span);
+            }
         }
         if deployment.managed.is_some() {
             group.set("version", text(deployment.target.versions), span);

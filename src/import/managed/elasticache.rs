@@ -175,7 +175,7 @@ impl<'a> Module<'a> {
                     span,
                     "ElastiCache does not have this engine",
                     "it has `valkey`, `redis` and `memcached`",
-                ))
+                ));
             })
             .ok()?;
         let newest_known = newest(|_| true).map(|version| version.version.first);
@@ -333,7 +333,7 @@ impl<'a> Module<'a> {
                 cache.unknown(Property::EncryptionAtRest.name(), span, String::new());
             }
             (_, Argument::Known(key)) if !key.is_empty() => {
-                cache.set_text(&["managed", "kms-key"], key.value, key.span)
+                cache.set_text(&["managed", "kms-key"], key.value, key.span);
             }
             (Argument::Known(flag), _) if !flag.value => {
                 cache.set(&["managed", "encryption-at-rest"], RawValue::Bool(false), flag.span);

@@ -112,9 +112,10 @@ pub(super) fn modules(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Vec<
             // JSON has passwords, often on one line with everything else, so no finding may point into such a line.
             match serde_json::from_str::<Value>(&text) {
                 Ok(file) if file_name(&input.path).ends_with(".tf.json") => {
-                    own.extend(match text.trim().contains('\n') {
-                        true => from_json(&text, loader),
-                        false => generated(input, &file["resource"], loader),
+                    own.extend(if text.trim().contains('\n') {
+                        from_json(&text, loader)
+                    } else {
+                        generated(input, &file["resource"], loader)
                     });
                 }
                 Ok(plan) if plan["planned_values"].is_object() || plan["terraform_version"].is_string() => {

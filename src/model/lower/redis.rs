@@ -40,24 +40,23 @@ fn deployment(
     record: &Spanned<RedisSpec>,
 ) -> Option<Deployment> {
     let spec = &record.value;
-    let version = spec.version;
     // Look up names even if the version or a host is unknown, so that they count as used.
-    if let Some(set) = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref()) {
+    let sentinel_set = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref());
+    if let Some(set) = sentinel_set {
         lowering.references.record(ReferenceKind::Sentinels, set);
     }
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let build = spec.build.as_ref().map(|build| &build.value);
     let platform = spec.platform.map_or(Platform::Hosts, |platform| platform.value);
-    let (version, offered) = catalog_version(platform, engine, version?, lowering.diagnostics)?;
-    let (target, version_span) =
-        (target(engine, version, build, &lowering.facts, lowering.diagnostics)?, version.span);
+    let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
+    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
 
     // Mistakes in settings are reported even if the nodes are unknown.
     let context = ConfigContext {
         owner: name.into(),
         target: &target,
-        version_span,
+        version_span: version.span,
         sources: lowering.sources,
         scope: ConfigScope::Server,
     };
@@ -72,13 +71,10 @@ fn deployment(
     let observer = spec.observer.as_ref().and_then(observer);
 
     if needs_tls_table(lowering, name, spec, topology, &target) {
-        let diagnostic = derived::check_explicit_tls(&mut explicit, context);
-        lowering.diagnostics.extend(diagnostic);
+        lowering.diagnostics.extend(derived::check_explicit_tls(&mut explicit, context));
     }
-    let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref());
-    let sentinel = sentinel.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
-    let requirepass = explicit.requirepass();
-    let analyze = spec.observer.as_ref().and_then(|observer| observer.analyze);
+    let sentinel =
+        sentinel_set.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
     let users = users(
         &UserInputs {
             declared_users: &spec.users,
@@ -86,16 +82,13 @@ fn deployment(
             replication: replication.as_ref(),
             sentinel_auth: sentinel.as_ref(),
             observer: observer.as_ref(),
-            samples_keys: analyze.is_some_and(|on| on.value),
+            samples_keys: spec.observer.as_ref().and_then(|own| own.analyze).is_some_and(|on| on.value),
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
-            has_aof: explicit
-                .settings
-                .get("appendonly")
-                .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true)))),
+            has_aof: has_aof(&explicit.settings),
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
-            requirepass: requirepass.as_ref(),
+            requirepass: explicit.requirepass().as_ref(),
             deployment: name,
             sources: lowering.sources,
         },
@@ -116,7 +109,7 @@ fn deployment(
         tls: tls.as_ref(),
         name,
         target: &target,
-        version_span,
+        version_span: version.span,
         explicit: &explicit,
         first_user_span: derived::first_user_span(&users),
     };
@@ -134,7 +127,7 @@ fn deployment(
         name: name.clone(),
         service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
         target,
-        version_span,
+        version_span: version.span,
         topology: layout.topology,
         shared_settings: Arc::new(shared.settings),
         nodes,
@@ -196,6 +189,12 @@ fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
         SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
         _ => None,
     }
+}
+
+fn has_aof(settings: &Settings) -> bool {
+    settings
+        .get("appendonly")
+        .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))
 }
 
 /// The credentials that replicas or sentinels authenticate with; `None` if the password is missing.

@@ -108,7 +108,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
     let nodes =
         AnyNode::all(model).filter(|node| node.platform().has_containers() && is_selected(&node.group_dir()));
     let nodes: Vec<AnyNode<'_>> = nodes.collect();
-    nodes.iter().for_each(|node| variables::emit(renderer, node));
+    for node in &nodes {
+        variables::emit(renderer, node);
+    }
     if nodes.iter().any(|node| node.config().is_some()) {
         renderer.add_global("container.sh", SCRIPT_MODE, SCRIPT);
         renderer.add_global("start.sh", SCRIPT_MODE, start_script::SCRIPT);
@@ -144,7 +146,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
             let location = FileLocation { dir: &group[0].group, node: None, file: "kubernetes.yaml" };
             match render(renderer, "kubernetes.yaml.j2", group) {
                 Ok(text) => {
-                    renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new())
+                    renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new());
                 }
                 Err(error) => renderer.add_error(location, error),
             }

@@ -74,7 +74,7 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
         Topology::Standalone => {}
         // Nothing would promote a replica, so the primary would wait forever.
         Topology::Replicated { .. } => {
-            variables.extend(deployment.is_cache().then(|| ("start_option", "--start-empty".to_owned())))
+            variables.extend(deployment.is_cache().then(|| ("start_option", "--start-empty".to_owned())));
         }
         Topology::Sentinel { monitor, .. } => {
             let set = model.sentinels_of(deployment);

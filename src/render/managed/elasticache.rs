@@ -58,7 +58,7 @@ struct Cache<'a> {
     has_data_tiering: bool,
     is_encrypted: bool,
     kms_key: Option<&'a str>,
-    is_cache: bool,
+    is_replaceable: bool,
     /// The variable with the password, if there are no users.
     auth_token: Option<String>,
     users: Vec<CacheUser<'a>>,
@@ -123,10 +123,10 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         Ok(CacheUser {
             id: user_id(&id, &user.name),
             name: &user.name,
-            access: match deployment.can_log_in(user) || !user.passwords.is_empty() && user.rules.len() > 1 {
-                true => rules_text(user, |rule| *rule != AclRule::NoPass)?,
-                // Without passwords, the service would let anyone in.
-                false => "off -@all".to_owned(),
+            access: if deployment.can_log_in(user) || !user.passwords.is_empty() && user.rules.len() > 1 {
+                rules_text(user, |rule| *rule != AclRule::NoPass)?
+            } else {
+                "off -@all".to_owned()
             },
             passwords: user.passwords.iter().map(|password| terraform_variable(&password.secret)).collect(),
         })
@@ -151,7 +151,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         has_data_tiering: deployment.has_data_tiering(),
         is_encrypted: deployment.is_encrypted_at_rest() || deployment.kms_key().is_some(),
         kms_key: deployment.kms_key(),
-        is_cache: deployment.is_cache(),
+        is_replaceable: deployment.is_cache(),
         auth_token: deployment
             .shared_settings
             .get("requirepass")

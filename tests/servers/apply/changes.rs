@@ -47,6 +47,17 @@ fn the_shop_example_runs_without_drift() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn a_spec_for_a_managed_service_runs_without_drift() {
+    let (dir, spec) = (tempfile::tempdir().unwrap(), repo_path("examples/platforms/redis-cloud.toml"));
+    for run in
+        [&["up"][..], &["drift", "--local"], &["down"]].map(|args| run_locally(dir.path(), &spec, args))
+    {
+        assert_eq!(run.code, Some(0), "{}", run.combined_output());
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_changes_live_or_one_server_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
     let run = |config: &str, args: &[&str]| {

@@ -106,7 +106,7 @@ impl Network {
             user: "app".to_owned(),
             password: PASSWORD.to_owned(),
             tls: None,
-            names: Default::default(),
+            names: std::sync::Arc::default(),
         };
         Network { name, prefix, access }
     }

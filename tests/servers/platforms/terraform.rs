@@ -1,4 +1,4 @@
-//! Plans the Terraform output with OpenTofu and the real AWS provider, without an account.
+//! Plans the Terraform output with `OpenTofu` and the real AWS provider, without an account.
 
 use std::process::Command;
 

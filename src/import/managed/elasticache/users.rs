@@ -33,7 +33,7 @@ impl<'a> Module<'a> {
         match groups.iter().map(|group| self.members(group)).collect::<Option<Vec<_>>>() {
             Some(users) => users.concat().into_iter().for_each(|user| self.add_user(cache, user)),
             None => {
-                cache.unknown(Property::Users.name(), body["user_group_ids"].span, "its users are not known")
+                cache.unknown(Property::Users.name(), body["user_group_ids"].span, "its users are not known");
             }
         }
     }
@@ -77,7 +77,9 @@ impl<'a> Module<'a> {
         let passwords =
             [&body["passwords"], &mode["passwords"], &body["passwords_wo"]].map(Yaml::one_or_many);
         let passwords = passwords.into_iter().find(|list| !list.is_empty()).unwrap_or_default();
-        passwords.iter().for_each(|password| self.check_password(password));
+        for password in passwords {
+            self.check_password(password);
+        }
         let (Argument::Known(access), name) =
             (text(&body["access_string"]), text(&body["user_name"]).known())
         else {
