@@ -32,7 +32,7 @@ pub struct ManagedCache {
     pub(crate) table: RawTable,
     /// False if it only holds users that belong to no known cache, so that their rules are checked.
     pub is_server: bool,
-    /// The scope of a part of the cache is a [`UnknownScope::Setting`] with the name of its [`Property`].
+    /// The scope of a part of the cache is a [`UnknownScope::Setting`] with the name of its `Property`.
     /// One without a reason needs no message: it has its own finding, or only matters to a comparison.
     pub unknowns: Vec<Unknown>,
     /// Where its users are declared.
