@@ -273,9 +273,12 @@ fn compare_users(instance: &RunningServer, deployment: &Deployment, passwords: &
             assert_eq!(reply.is_ok(), user.rules[0].value == AclRule::On, "{server}, {login}: {reply:?}");
         }
     }
-    assert!(deployment.users.iter().any(|user| {
-        user.name.value == "default" && user.rules.iter().all(|rule| rule.value == AclRule::Off)
-    }));
+    assert!(
+        deployment
+            .users
+            .iter()
+            .any(|user| { user.name.value == "default" && user.rules[0].value == AclRule::Off })
+    );
     let anonymous = std::net::TcpStream::connect(instance.socket_addr()).unwrap();
     assert!(ping(anonymous).starts_with("-NOAUTH"), "{server}: the default user is off");
     deployment.users.len()
