@@ -6,7 +6,7 @@ use minijinja::value::Serde;
 use serde::Serialize;
 
 use super::analyze::priority_label;
-use super::table::truncate;
+use super::table::{truncate, truncate_middle};
 use crate::analyze::{Analysis, LiveRole, NodeAnalysis};
 use crate::live::cluster_nodes;
 use crate::model::{AnyNode, HostId, Model, Slots};
@@ -70,6 +70,7 @@ pub(crate) fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) ->
     };
     let drawn = environment().and_then(|mut environment| {
         environment.add_filter("fit", truncate);
+        environment.add_filter("fit_name", truncate_middle);
         environment.add_filter("xml", crate::escape::xml);
         environment.add_filter("mermaid", crate::escape::mermaid);
         environment.render_str(template, Serde(graph(model, live)))

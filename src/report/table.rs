@@ -103,6 +103,17 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
     format!("{}…", kept.trim_end())
 }
 
+/// Like [`truncate`], but keeps both ends. Names often differ only in a number at the end.
+pub(super) fn truncate_middle(text: &str, width: usize) -> String {
+    if text.width() <= width {
+        return text.to_owned();
+    }
+    let start = prefix_within_width(text, width / 2);
+    let mut ends = text.char_indices().map(|(index, _)| &text[index..]);
+    let end = ends.find(|end| start.width() + 1 + end.width() <= width);
+    format!("{start}…{}", end.unwrap_or_default())
+}
+
 /// Wraps `text` at spaces into lines of at most `width` columns. Longer words are broken.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
@@ -220,5 +231,11 @@ mod tests {
             let letters = |text: &str| text.chars().filter(|c| *c != ' ').collect::<String>();
             proptest::prop_assert_eq!(letters(&lines.concat()), letters(&cell));
         }
+    }
+
+    #[test]
+    fn long_names_keep_both_ends() {
+        assert_eq!(truncate_middle("production-cache-eu-west-07", 12), "produc…st-07");
+        assert_eq!(truncate_middle("cache-1", 12), "cache-1");
     }
 }
