@@ -4,7 +4,8 @@ use time::OffsetDateTime;
 
 use crate::diagnostic::{Diagnostic, Location, Rule, Syntax};
 use crate::live::{
-    ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, ServerState,
+    ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, SentinelState,
+    ServerState,
 };
 use crate::model::{AnyNode, Deployment, EffectiveConfig};
 
@@ -75,6 +76,10 @@ impl MeasuredNode<'_> {
     /// `None` unless it is a Redis or Valkey server.
     pub fn server(&self) -> Option<&ServerState> {
         if let NodeState::Server(state) = &self.last_reading.state { Some(state) } else { None }
+    }
+
+    pub(super) fn sentinel(&self) -> Option<&SentinelState> {
+        if let NodeState::Sentinel(state) = &self.last_reading.state { Some(state) } else { None }
     }
 
     /// Whether the spec has it on a managed service, where it stands for the whole deployment and CONFIG is blocked.
@@ -179,6 +184,18 @@ impl MeasuredNode<'_> {
             == self.info_field("run_id");
         Some(counter(&self.last_reading)? - counter(&self.first_reading)?)
             .filter(|growth| same_run && *growth >= 0.0)
+    }
+
+    pub(super) fn has_grown(&self, counter: &str) -> bool {
+        self.counter_delta(|reading| number(reading, counter)) > Some(0.0)
+    }
+
+    /// The growth of a counter in a line such as `errorstat_OOM:count=3`, which only exists after its first event.
+    pub(super) fn subfield_delta(&self, field: &str, counter: &str) -> f64 {
+        let count = |reading: &Reading| {
+            reading.state.info_fields()?.get(field).map_or(Some(0.0), |line| subfield(line, counter))
+        };
+        self.counter_delta(count).unwrap_or(0.0)
     }
 
     /// How much a counter grows per second.

@@ -1,5 +1,6 @@
 //! One file per rule. Its `mod` line here registers it, and its page is `docs/rules/NAME.md`.
 
+mod attacked_server;
 mod big_keys;
 mod busy_script;
 mod cannot_evict;
@@ -7,7 +8,9 @@ mod certificate_expiring;
 mod clients_near_limit;
 mod clients_refused;
 mod cluster_down;
+mod commands_refused;
 mod connection_churn;
+mod data_evicted;
 mod evicted_unread;
 mod fragmented_memory;
 mod hot_keys;
@@ -15,16 +18,21 @@ mod keys_without_ttl;
 mod no_primary;
 mod no_quorum;
 mod no_replica;
+mod open_slot;
 mod outgrown_encoding;
 mod primary_down;
 mod replica_lagging;
 mod replication_broken;
+mod resync_loop;
 mod save_failed;
+mod sentinels_apart;
 mod several_primaries;
 mod slow_commands;
 mod still_loading;
 mod unused_memory;
 mod wasted_slabs;
+mod work_dropped;
+mod writes_paused;
 mod writes_refused;
 
 use super::MeasuredNode;

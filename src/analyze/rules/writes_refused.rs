@@ -1,11 +1,9 @@
 //! Detects a primary that rejects writes because of full memory, a failed save or too few replicas.
 
 use super::rule;
-use crate::analyze::node::subfield;
 use crate::analyze::{LiveRole, MeasuredNode};
 use crate::change::refused_writes;
 use crate::diagnostic::Diagnostic;
-use crate::live::Reading;
 use crate::servers::errors::explain_hint;
 
 rule!("writes-refused", group: Health, level: Error, category: "availability");
@@ -13,19 +11,13 @@ rule!("writes-refused", group: Health, level: Error, category: "availability");
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (error, reason, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
         // Memory can be just below the limit between two refused writes.
-        let errors = |reading: &Reading| {
-            reading
-                .state
-                .info_fields()?
-                .get("errorstat_OOM")
-                .map_or(Some(0.0), |line| subfield(line, "count"))
-        };
+        let has_errors = node.subfield_delta("errorstat_OOM", "count") > 0.0;
         let (used, limit) = node.used_and_max_memory()?;
         let is_stuck = used > limit
             && node.total_and_expiring_keys().1 < 1.0
             && !node.can_evict()
             && node.role() == LiveRole::Primary;
-        (is_stuck || node.counter_delta(errors)? > 0.0).then(|| {
+        (is_stuck || has_errors).then(|| {
             let reason = format!("memory is full, and {} finds nothing to evict", node.eviction_policy());
             ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
         })

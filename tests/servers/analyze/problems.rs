@@ -1,14 +1,15 @@
 //! Rules of `analyze` that report current problems.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use super::{assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for};
+use super::{assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load};
 use crate::support::fleet::{
     cluster_nodes, join_into_cluster, replicated, sentinels, wait_for_cluster, wait_for_replica,
 };
 use crate::support::port::Port;
-use crate::support::servers::{Servers, in_parallel};
+use crate::support::running_server::RunningServer;
+use crate::support::servers::{Engine, Servers, in_parallel};
 use crate::support::tls::Certificates;
 
 #[test]
@@ -118,6 +119,11 @@ fn a_cluster_loses_a_replica_and_a_shard() {
             nodes[0].command_text(&["CLUSTER", "NODES"]).contains("slave")
         });
         assert_healthy(&nodes[0]);
+        run(
+            &nodes[0],
+            &format!("CLUSTER SETSLOT 7 MIGRATING {}", nodes[1].command_text(&["CLUSTER", "MYID"])),
+        );
+        assert_fires(&nodes[0], "open-slot", "slot 7 ");
         nodes.truncate(2);
         assert_fires(&nodes[0], "no-replica", "nothing takes over");
         assert_fires(&nodes[0], "cluster-down", "5462 slots");
@@ -154,5 +160,128 @@ fn a_set_has_two_primaries_and_then_none() {
         super::wait::until("it is healthy", || super::analyze(&[&spec]).0 == 0);
         replica_set[0].crash();
         assert_fires_with(&[&spec], "no-primary", "all writes fail");
+    });
+}
+
+/// Sends text on a new connection, and waits until the server closes it.
+fn send(node: &RunningServer, text: &str) {
+    let mut stream = TcpStream::connect(node.socket_addr()).unwrap();
+    // The server may close it first.
+    let _ = stream.write_all(format!("{text}\r\nquit\r\n").as_bytes());
+    let _ = stream.read_to_end(&mut Vec::new());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn refused_commands_and_paused_writes_are_reported() {
+    // Redis 6.0 has no error counters, and cannot pause only writes.
+    let servers = Servers::redis_and_valkey().filter(|server| server.minor() != "6.0");
+    in_parallel(servers, |server| {
+        let node = server.launch().line("user app on >pw ~app:* +@read").start();
+        let fires_under = |load: &str, text| {
+            under_load(|| send(&node, load), || assert_eq!(assert_fires(&node, "commands-refused", text), 1));
+        };
+        fires_under("AUTH app pw\r\nGET other", "NOPERM, most often GET");
+        fires_under("AUTH app old", "logins fail");
+        let mut connection = node.connect().unwrap();
+        redis::cmd("AUTH").arg("app").arg("pw").exec(&mut connection).unwrap();
+        let exporter = || drop(redis::cmd("SLOWLOG").arg("GET").exec(&mut connection));
+        under_load(exporter, || assert_eq!(super::analyze(&[&super::url_arg(&node)]).0, 0));
+
+        let mut clients = [(); 2].map(|()| TcpStream::connect(node.socket_addr()).unwrap());
+        run(&node, "CLIENT PAUSE 600000 WRITE");
+        clients[0].write_all(b"SET a 1\r\n").unwrap();
+        assert_fires(&node, "writes-paused", "CLIENT UNPAUSE");
+        run(&node, "CLIENT UNPAUSE");
+        clients[1].write_all(b"BLPOP jobs 0\r\n").unwrap();
+        super::wait::until("only the worker waits", || {
+            node.command_text(&["CLIENT", "LIST"]).contains("cmd=blpop")
+        });
+        assert_healthy(&node);
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn evicted_jobs_resyncs_and_attacks_are_reported() {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let replica_set = replicated(server, 1, &[]);
+        let resync = || {
+            // A write on the replica gives it another history.
+            run(&replica_set.replicas[0], "REPLICAOF NO ONE");
+            run(&replica_set.replicas[0], "INCR a");
+            run(&replica_set.replicas[0], &format!("REPLICAOF 127.0.0.1 {}", replica_set.primary.port()));
+            wait_for_replica(&replica_set.replicas[0]);
+        };
+        under_load(resync, || assert_eq!(assert_fires(&replica_set.primary, "resync-loop", "full syncs"), 1));
+
+        let node = server
+            .launch()
+            .lines(["maxmemory 8mb", "maxmemory-policy allkeys-lru", "dbfilename authorized_keys"])
+            .start();
+        assert_eq!(assert_fires(&node, "attacked-server", "authorized_keys"), 1);
+        run_repeatedly(&node, 2000, "SETRANGE job:# 5000 x");
+        let (_dir, spec) = spec_for(&node, "purpose = 'queue'\n");
+        assert_fires_with(&[&spec], "data-evicted", "this queue is losing data");
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn dropped_clients_and_items_are_reported() {
+    let fires_under = |node: &RunningServer, load: &str, counter| {
+        under_load(|| send(node, load), || assert_eq!(assert_fires(node, "work-dropped", counter), 1));
+    };
+    let value = "x".repeat(2_000_000);
+    let set = format!("*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$2000000\r\n{value}");
+    for (setting, load, counter) in [
+        (
+            "client-output-buffer-limit normal 1mb 0 0",
+            "SETRANGE a 2000000 x\r\nGET a",
+            "client_output_buffer_limit",
+        ),
+        ("client-query-buffer-limit 1mb", &set, "client_query_buffer_limit"),
+        ("maxmemory-clients 1mb", &set, "evicted_clients"),
+    ] {
+        fires_under(&Servers::get(Engine::Redis, "7.4").launch().line(setting).start(), load, counter);
+    }
+    for server in Servers::by_engine(Engine::Memcached) {
+        let node = server.launch().arg("-m4").arg("-M").start();
+        fires_under(&node, &format!("set a 0 0 2000000\r\n{value}"), "store_too_large");
+        let items: Vec<_> =
+            (0..50).map(|key| format!("set {key} 0 0 200000\r\n{}", &value[..200_000])).collect();
+        fires_under(&node, &items.join("\r\n"), "store_no_memory");
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn sentinels_that_share_an_id_are_reported() {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let mut ports = Port::reserve_range(5, false).into_iter();
+        let servers: Vec<_> = ports.by_ref().take(2).map(|port| server.launch().port(port).start()).collect();
+        let monitor = format!("sentinel monitor pages 127.0.0.1 {} 2", servers[0].port());
+        let start = |(port, id): (Port, &str)| {
+            server
+                .launch_sentinel()
+                .port(port)
+                .line(format!("sentinel myid {}", id.repeat(40)))
+                .line(&monitor)
+                .start()
+        };
+        let set: Vec<_> = ports.zip(["a", "a", "b"]).map(start).collect();
+        let (_dir, spec) = spec_for(
+            &servers[0],
+            &format!(
+                "initial-primary = 'a'\nsurvives = 'nothing'\nsentinel = {{ set = 'main', quorum = 2 }}\n\
+                 [sentinels.main]\nengine = '{}'\nversion = '{}'\nhosts = ['a', 'a', 'a']\nport = {}",
+                server.engine.name(),
+                server.version,
+                set[0].port()
+            ),
+        );
+        let text = std::fs::read_to_string(&spec).unwrap();
+        std::fs::write(&spec, text.replace("standalone\"\nhosts", "sentinel\"\nreplicas")).unwrap();
+        assert_fires_with(&[&spec, "sentinels-main"], "sentinels-apart", "only 1 of the 2");
     });
 }

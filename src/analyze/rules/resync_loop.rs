@@ -1,0 +1,24 @@
+//! Detects a primary that sends all its data to a replica again and again.
+
+use super::rule;
+use crate::analyze::MeasuredNode;
+use crate::diagnostic::Diagnostic;
+
+rule!("resync-loop", group: Health, level: Warning, category: "replication");
+
+/// Each replica needs one full sync, and a restart or two explain a few more.
+const MIN_EXTRA_SYNCS: f64 = 3.0;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let (syncs, replicas) = (node.info_number("sync_full")?, node.info_number("connected_slaves")?);
+    let is_syncing = node.has_grown("sync_full") || (node.replicas().count() as f64) < replicas;
+    (is_syncing && syncs >= replicas + MIN_EXTRA_SYNCS).then(|| {
+        let title = format!("a replica is copying all data again: {syncs} full syncs since the start");
+        let help = if node.info_number("client_output_buffer_limit_disconnections") > Some(0.0) {
+            "output buffers have overflowed; see `cachewright explain output-buffer-limits`"
+        } else {
+            "if this repeats, the logs of both have the reason; see `cachewright explain partial-resync`"
+        };
+        node.diagnostic(RULE, title).help(help)
+    })
+}
