@@ -102,6 +102,7 @@ fn transactions_survive_a_restart_although_the_default_user_is_off() {
         let mut instance = server.launch().lines(lines).login(Some("app"), "pw").start();
         redis::pipe().atomic().set("a", 1).set("b", 2).exec(&mut instance.connect().unwrap()).unwrap();
         instance.restart();
+        wait::until("it has loaded", || instance.info_field("loading").as_deref() == Some("0"));
         assert!(
             redis::Client::open(format!("redis://{}", instance.socket_addr()))
                 .unwrap()
