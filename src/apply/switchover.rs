@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::execute::{StepError, words};
+use super::execute::{StepError, node_id, words};
 use super::fleet::Fleet;
+use crate::live::cluster_nodes;
 use crate::live::redis::RedisClient;
 use crate::plan::Group;
 
@@ -88,7 +89,14 @@ impl Fleet<'_> {
         let written = offset(&mut old)?;
         poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))?;
         if group.is_cluster() {
-            return hand_over_shard(&mut old, &mut new, to);
+            hand_over_shard(&mut old, &mut new, to)?;
+            for sibling in group.replicas_of(from).filter(|member| member.name != to) {
+                // The switch has happened. The next step waits for a replica that does not follow, and names it.
+                let _ = self
+                    .client(&group.name, &sibling.name)
+                    .and_then(|mut client| follow(&mut client, node_id(group, to)?));
+            }
+            return Ok(());
         }
         let mut sentinels = self.sentinels(group)?;
         uninterrupted(|| {
@@ -177,6 +185,19 @@ fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Re
     // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
     if poll(HANDOVER_TIMEOUT, || Ok(replication_field(old, "role")? != "master"))? {
         let _ = old.command(&["CLIENT", "UNPAUSE"]);
+    }
+    Ok(())
+}
+
+/// The other replicas of a shard follow its new primary by themselves, but rarely one stays with the old one (seen on Redis 8.8).
+fn follow(replica: &mut RedisClient, primary_id: &str) -> Result<(), StepError> {
+    let is_following = || {
+        let nodes =
+            cluster_nodes(&replica.query_strings(&["CLUSTER", "NODES"])?.concat()).unwrap_or_default();
+        Ok(nodes.iter().any(|node| node.has_flag("myself") && node.primary_id.as_deref() == Some(primary_id)))
+    };
+    if !poll(HANDOVER_TIMEOUT, is_following)? {
+        replica.command(&["CLUSTER", "REPLICATE", primary_id])?;
     }
     Ok(())
 }
