@@ -36,9 +36,12 @@ fn is_suspicious(dir: &Path, name: &str) -> bool {
 
 #[test]
 fn only_files_that_the_host_acts_on_are_suspicious() {
-    for (dir, name) in
-        [("/var/spool/cron/crontabs", "root"), ("/root/.ssh", "a"), ("/etc", "crontab"), ("/tmp", "exp.so")]
-    {
+    for (dir, name) in [
+        ("/var/spool/cron/crontabs", "root"),
+        ("/srv/app/.ssh", "a"),
+        ("/etc", "crontab"),
+        ("/tmp", "exp.so"),
+    ] {
         assert!(is_suspicious(Path::new(dir), name), "{dir} {name}");
     }
     for (dir, name) in [("/var/lib/cron-jobs", "root"), ("/data", "dump.rdb"), ("/etc/redis", "so")] {
