@@ -64,14 +64,15 @@ fn kubernetes(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) -> Vec<S
         .iter()
         .flat_map(|workload| &workload.host_files)
         .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
-    // Process substitution keeps the passwords out of the arguments.
-    let variables =
-        variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${{{name}:?}}\")"));
+    // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.
+    let required: Vec<String> = variables.iter().map(|name| format!("\"${{{name}:?}}\"")).collect();
+    let guard = if required.is_empty() { String::new() } else { format!(": {} &&\n  ", required.join(" ")) };
+    let variables = variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${name}\")"));
     let sources: Vec<String> = variables.chain(paths.collect::<BTreeSet<_>>()).collect();
     let mut lines = vec!["# The first time:".to_owned(), format!("kubectl create namespace {namespace}")];
     if !sources.is_empty() {
         lines.push(format!(
-            "kubectl -n {namespace} create secret generic {} \\\n      {}",
+            "{guard}kubectl -n {namespace} create secret generic {} \\\n      {}",
             project_name(model),
             sources.join(" \\\n      ")
         ));
