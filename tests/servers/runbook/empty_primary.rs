@@ -3,6 +3,7 @@
 use super::replication::wait_for_replicas;
 use super::testbed::{HOSTS, SERVERS, Testbed};
 use crate::support::servers::{Engine, Servers, in_parallel};
+use crate::support::wait;
 
 const SPEC: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls = false, defrag = false }\nport = PORT\n\
     topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nsurvives = \"nothing\"\n\
@@ -22,7 +23,10 @@ fn an_empty_primary_waits_for_its_successor() {
         wait_for_replicas(primary, 2);
         primary.command(&["SAVE"]);
         primary.command(&["SET", "key", "1"]);
-        primary.command(&["WAIT", "2", "0"]);
+        for host in ["b", "c"] {
+            let replica = testbed.node(SERVERS, host);
+            wait::until("the replica has the key", || replica.info_field("db0").is_some());
+        }
         let printed = testbed.run_start_check(SERVERS, "a");
         assert!(printed.contains("after a restart this server would have no data"), "{server}: {printed}");
 
