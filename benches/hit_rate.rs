@@ -1,7 +1,7 @@
 //! How well `analyze` predicts hit rates. Each workload runs against real servers of five sizes and one with LFU at the
-//! same time. `analyze` only sees the middle one. It takes nine minutes, and prints the table in docs/hit-rate.md.
+//! same time. `analyze` only sees the middle one. It takes ten minutes, and prints the table in docs/hit-rate.md.
 //!
-//!     scripts/fetch && cargo bench --bench hit_rate
+//!     scripts/fetch && SEED=1 cargo bench --bench hit_rate
 
 // Benchmarks print, and panic on errors. All numbers are small and positive.
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
@@ -22,40 +22,109 @@ use support::fleet::{cluster_nodes, join_into_cluster};
 use support::running_server::RunningServer;
 use support::servers::{Engine, Servers};
 
-const WORKLOADS: [&str; 9] = [
-    "Zipf 0.8",
-    "Zipf 1.0",
-    "Zipf 1.2",
-    "shifting",
-    "mixed sizes",
-    "TTL",
-    "one-time keys",
-    "loop",
-    "cluster",
-];
+const WORKLOADS: u64 = 10;
 /// The `maxmemory` in MB and the eviction policy of each cache. `analyze` measures the last one and predicts the
 /// others.
 const CACHES: [(u32, &str); 6] = [(6, "lru"), (9, "lru"), (18, "lru"), (24, "lru"), (12, "lfu"), (12, "lru")];
 const KEYS: f64 = 300_000.0;
 const WARM_UP: Duration = Duration::from_mins(4);
 const MEASUREMENT: Duration = Duration::from_mins(5);
+/// The rate of reads is adjusted at first to cause this many misses, so that keys survive about 40 seconds.
+const MISSES_PER_TICK: f64 = 32.0;
 const TICK: Duration = Duration::from_millis(50);
+
+/// Reads of a cache-aside client.
+#[derive(Debug)]
+struct Workload {
+    seed: u64,
+    /// The exponent of Zipf's law.
+    skew: f64,
+    has_mixed_sizes: bool,
+    /// TTLs are between this many seconds and four times as many.
+    min_ttl: Option<u32>,
+    pattern: Pattern,
+    is_cluster: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Pattern {
+    Steady,
+    /// The popular keys change.
+    Shifting,
+    /// Every nth read is of a new key.
+    OneTime(u32),
+    /// Every nth read is part of a loop over more keys than fit.
+    Loop(u32),
+}
+
+impl Workload {
+    fn new(seed: u64) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        Workload {
+            seed,
+            skew: f64::from(random.u32(0..5)) / 10.0 + 0.75,
+            has_mixed_sizes: random.bool(),
+            min_ttl: random.bool().then(|| random.u32(20..90)),
+            pattern: match random.u32(0..10) {
+                0..4 => Pattern::Steady,
+                4..7 => Pattern::Shifting,
+                7..9 => Pattern::OneTime(random.u32(4..12)),
+                _ => Pattern::Loop(random.u32(4..12)),
+            },
+            is_cluster: seed.is_multiple_of(WORKLOADS),
+        }
+    }
+
+    fn key(&self, read: u32, random: &mut fastrand::Rng) -> u32 {
+        let (keys, exponent) = (if self.is_cluster { 3.0 * KEYS } else { KEYS }, 1.0 - self.skew);
+        let zipf = (random.f64() * (keys.powf(exponent) - 1.0) + 1.0).powf(1.0 / exponent) as u32;
+        match self.pattern {
+            Pattern::Shifting => zipf + read / 100,
+            Pattern::OneTime(nth) if read.is_multiple_of(nth) => 1_000_000 + read,
+            Pattern::Loop(nth) if read.is_multiple_of(nth) => 1_000_000 + read / nth % 20_000,
+            _ => zipf,
+        }
+    }
+
+    fn title(&self) -> String {
+        let pattern = match self.pattern {
+            Pattern::Steady => None,
+            Pattern::Shifting => Some("shifting"),
+            Pattern::OneTime(_) => Some("one-time keys"),
+            Pattern::Loop(_) => Some("loop"),
+        };
+        let traits = [
+            self.has_mixed_sizes.then_some("mixed sizes"),
+            self.min_ttl.map(|_| "TTLs"),
+            pattern,
+            self.is_cluster.then_some("cluster"),
+        ];
+        traits
+            .iter()
+            .flatten()
+            .fold(format!("Zipf {:.2}", self.skew), |title, name| format!("{title}, {name}"))
+    }
+}
 
 fn main() {
     // `cargo test --benches` runs this binary without `--bench`.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }
+    let first = WORKLOADS * std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
+    let runs: Vec<_> = (first..first + WORKLOADS)
+        .map(|seed| thread::spawn(move || benchmark(&Workload::new(seed))))
+        .collect();
     println!("| workload | | 0.5× | 0.75× | 1.5× | 2× | LFU | now |\n|---|---|--:|--:|--:|--:|--:|--:|");
-    for run in WORKLOADS.map(|workload| thread::spawn(move || benchmark_workload(workload))) {
-        print!("{}", run.join().unwrap());
-    }
+    let inside: Vec<bool> = runs.into_iter().flat_map(|run| run.join().unwrap()).collect();
+    println!("\n{} of {} are within their interval.", inside.iter().filter(|is| **is).count(), inside.len());
 }
 
-fn benchmark_workload(workload: &str) -> String {
+/// Prints the rows of a workload. Returns for each prediction whether its interval contains the true hit rate.
+fn benchmark(workload: &Workload) -> Vec<bool> {
     let caches = CACHES.map(|(megabytes, policy)| {
         let lines = [format!("maxmemory {megabytes}mb"), format!("maxmemory-policy allkeys-{policy}")];
-        if workload != "cluster" {
+        if !workload.is_cluster {
             return vec![Servers::get(Engine::Redis, "7.0").launch().lines(lines).start()];
         }
         let nodes = cluster_nodes(Servers::get(Engine::Valkey, "9"), 3, &[&lines[0], &lines[1]]);
@@ -65,26 +134,26 @@ fn benchmark_workload(workload: &str) -> String {
     let (measured, predictions) = thread::scope(|scope| {
         let load = scope.spawn(|| generate_load(workload, &caches));
         thread::sleep(WARM_UP);
-        let predictions = [("one look", 1), ("5 minutes", MEASUREMENT.as_secs())]
+        let predictions = [("one look", 2), ("5 minutes", MEASUREMENT.as_secs())]
             .map(|(name, time)| (name, predict(&caches[5], time)));
         (load.join().unwrap(), predictions)
     });
-    let mut rows =
-        format!("| {workload} | true | {} |\n", measured.map(|rate| format!("{rate:.1}")).join(" | "));
+    let rates = measured.map(|rate| format!("{rate:.1}")).join(" | ");
+    let (mut rows, mut inside) = (format!("| {} | true | {rates} |\n", workload.title()), Vec::new());
     for (name, prediction) in predictions {
         let errors = [0, 1, 2, 3, 4].map(|index| {
-            let rate = prediction["estimates"][index]["hitRate"].as_f64();
-            rate.map(|rate| format!("{:+.1}", rate - measured[index])).unwrap_or_default()
+            let estimate = &prediction["estimates"][index];
+            let error = estimate["hitRate"].as_f64()? - measured[index];
+            let uncertainty = estimate["uncertainty"].as_f64()?;
+            inside.push(error.abs() <= uncertainty);
+            Some(format!("{error:+.1} (±{uncertainty:.1})"))
         });
-        writeln!(
-            rows,
-            "| | {name} | {} | {} |",
-            errors.join(" | "),
-            prediction["cannotTell"].as_str().unwrap_or("")
-        )
-        .unwrap();
+        let reason = prediction["cannotTell"].as_str().unwrap_or("");
+        writeln!(rows, "| | {name} | {} | {reason} |", errors.map(Option::unwrap_or_default).join(" | "))
+            .unwrap();
     }
-    rows
+    print!("{rows}");
+    inside
 }
 
 fn predict(nodes: &[RunningServer], seconds: u64) -> Value {
@@ -95,51 +164,36 @@ fn predict(nodes: &[RunningServer], seconds: u64) -> Value {
 }
 
 /// Sends the same reads to all caches, and returns their hit rates after the warm-up.
-fn generate_load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
+fn generate_load(workload: &Workload, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
     let connect = |node: &RunningServer| BufReader::new(TcpStream::connect(node.socket_addr()).unwrap());
     let mut connections = caches.each_ref().map(|nodes| nodes.iter().map(connect).collect::<Vec<_>>());
-    // Enough reads that keys survive about 40 seconds.
-    let per_tick = match workload {
-        "Zipf 1.2" | "cluster" => 400,
-        "Zipf 1.0" | "shifting" | "mixed sizes" | "TTL" => 125,
-        _ => 70,
-    };
-    let (mut random, start) = (fastrand::Rng::with_seed(1), Instant::now());
-    let (mut hits, mut reads) = ([0; 6], 0);
-    for tick in (0..).take_while(|tick| TICK * *tick < WARM_UP + MEASUREMENT + Duration::from_secs(10)) {
+    let (mut random, start) = (fastrand::Rng::with_seed(workload.seed), Instant::now());
+    let (mut hits, mut reads, mut sent, mut per_tick) = ([0; 6], 0, 0, 100.0_f64);
+    for tick in (0..).take_while(|tick| TICK * *tick < WARM_UP + MEASUREMENT + Duration::from_secs(15)) {
         thread::sleep((TICK * tick).saturating_sub(start.elapsed()));
         let mut keys = vec![Vec::new(); caches[0].len()];
-        for read in tick * per_tick..(tick + 1) * per_tick {
-            let key = next_key(workload, read, &mut random);
+        let count = per_tick as u32;
+        for read in sent..sent + count {
+            let key = workload.key(read, &mut random);
             keys[slot(key) * caches[0].len() / 16_384].push(key);
         }
-        let weight = u32::from(TICK * tick >= WARM_UP);
-        for (nodes, hits) in connections.iter_mut().zip(&mut hits) {
-            *hits += weight
-                * nodes
-                    .iter_mut()
-                    .zip(&keys)
-                    .map(|(node, keys)| read_cache_aside(node, keys, workload))
-                    .sum::<u32>();
+        sent += count;
+        let new_hits = connections.each_mut().map(|nodes| {
+            nodes
+                .iter_mut()
+                .zip(&keys)
+                .map(|(node, keys)| read_cache_aside(node, keys, workload))
+                .sum::<u32>()
+        });
+        if TICK * tick < WARM_UP / 3 {
+            let error = 1.0 - f64::from(count - new_hits[5]) / MISSES_PER_TICK / caches[5].len() as f64;
+            per_tick = (per_tick * (1.0 + error / 100.0)).min(500.0);
+        } else if TICK * tick >= WARM_UP {
+            hits = std::array::from_fn(|index| hits[index] + new_hits[index]);
+            reads += count;
         }
-        reads += weight * per_tick;
     }
     hits.map(|hits| 100.0 * f64::from(hits) / f64::from(reads))
-}
-
-fn next_key(workload: &str, read: u32, random: &mut fastrand::Rng) -> u32 {
-    let chance = random.f64();
-    let zipf =
-        |keys: f64, skew: f64| (chance * (keys.powf(1.0 - skew) - 1.0) + 1.0).powf(1.0 / (1.0 - skew)) as u32;
-    match workload {
-        "Zipf 0.8" => zipf(KEYS, 0.8),
-        "Zipf 1.2" => zipf(KEYS, 1.2),
-        "shifting" => zipf(KEYS, 1.001) + read / 100,
-        "one-time keys" if read.is_multiple_of(5) => 1_000_000 + read,
-        "loop" if read.is_multiple_of(4) => 1_000_000 + read / 4 % 20_000,
-        "cluster" => zipf(3.0 * KEYS, 1.001),
-        _ => zipf(KEYS, 1.001),
-    }
 }
 
 /// The slot of a key, plus one, so that dividing the range by three gives the shards that `join` assigns.
@@ -150,7 +204,7 @@ fn slot(key: u32) -> usize {
 }
 
 /// Reads keys as a cache-aside client does, and returns the number of hits.
-fn read_cache_aside(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &str) -> u32 {
+fn read_cache_aside(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &Workload) -> u32 {
     let mut query = |commands: Vec<String>| -> Vec<String> {
         node.get_mut().write_all(commands.concat().as_bytes()).unwrap();
         node.lines()
@@ -163,9 +217,9 @@ fn read_cache_aside(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &st
         keys.iter().map(|key| format!("*2\r\n$6\r\nSTRLEN\r\n${}\r\n{key}\r\n", key.ilog10() + 1)).collect(),
     );
     let stores = keys.iter().zip(lengths).filter(|(_, length)| length == ":0").map(|(key, _)| {
-        let size = if workload == "mixed sizes" { 40 << (key % 6) } else { 300 };
+        let size = if workload.has_mixed_sizes { 40 << (key % 6) } else { 300 };
         let mut command = redis::cmd("SET");
-        command.arg(key).arg("x".repeat(size)).arg((workload == "TTL").then_some(("EX", 50 + key % 40)));
+        command.arg(key).arg("x".repeat(size)).arg(workload.min_ttl.map(|ttl| ("EX", ttl + key % (3 * ttl))));
         String::from_utf8(command.get_packed_command()).unwrap()
     });
     (keys.len() - query(stores.collect()).len()) as u32

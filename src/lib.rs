@@ -45,6 +45,8 @@ pub mod report;
 #[doc(hidden)]
 pub mod servers;
 #[doc(hidden)]
+pub mod sizing;
+#[doc(hidden)]
 pub mod spec;
 
 mod apply;

@@ -5,15 +5,17 @@ use super::node::{LiveRole, MeasuredNode, number, subfield};
 use super::replay::{EvictionPolicy, replay};
 use crate::live::{KeySample, SampledKey};
 
-/// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Uncertainties
-/// are percentage points, measured by `benches/hit_rate.rs`.
-const SIZES: [(f64, f64, f64); 4] = [(0.5, 3.0, 2.0), (0.75, 1.0, 1.0), (1.5, 3.0, 1.0), (2.0, 5.0, 1.0)];
+/// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Errors grow with
+/// the predicted change, so uncertainties are fractions of it. `benches/hit_rate.rs` tests them.
+const SIZES: [(f64, f64, f64); 4] = [(0.5, 0.6, 0.2), (0.75, 0.6, 0.2), (1.5, 0.8, 0.05), (2.0, 0.8, 0.05)];
+/// Added to each uncertainty, in percentage points.
+const BASE_UNCERTAINTY: f64 = 0.8;
 /// Two standard errors give a confidence level of about 95%.
 const STANDARD_ERRORS: f64 = 2.0;
 /// Lengthens the suggested measurement, in case the load changes.
 const DURATION_MARGIN: f64 = 1.5;
-/// The uncertainty for LFU.
-const LFU_UNCERTAINTY: f64 = 2.0;
+/// The uncertainty for LFU, as in [`SIZES`].
+const LFU_UNCERTAINTY: f64 = 0.3;
 /// Idle times are whole seconds, which is too coarse for keys that live shorter than this.
 const MIN_EVICTION_AGE_SECONDS: f64 = 20.0;
 /// Keys must be sampled for this multiple of the eviction age, so that a larger simulated cache has time to fill up.
@@ -131,6 +133,7 @@ impl<'s> LruCache<'s> {
         let (evicted, expired) =
             (metrics.evictions_per_second.unwrap_or(0.0), metrics.expirations_per_second.unwrap_or(0.0));
         require(evicted > 0.0, "nothing is being evicted")?;
+        require(!node.has_rendered_client(), "the rendered client reads several keys for each value")?;
         let ((keys, expiring), policy) = (node.total_and_expiring_keys(), node.eviction_policy());
         require(policy.ends_with("-lru"), &format!("it needs an LRU policy, not {policy}"))?;
         require(
@@ -195,7 +198,8 @@ impl<'s> LruCache<'s> {
             memory_factor: factor,
             lfu,
             hit_rate: 100.0 * (1.0 - miss_ratio).clamp(0.0, 1.0),
-            uncertainty: error.hypot(sampling_error),
+            uncertainty: (BASE_UNCERTAINTY + 100.0 * error * (miss_ratio - self.miss_ratio).abs())
+                .hypot(sampling_error),
         };
         let estimates = if observed_long_enough {
             // Sampling does not see every read. Scale the simulated misses so that they match the measured miss ratio

@@ -127,11 +127,3 @@ fn lag(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Option<f64> {
         .find(|(host, port, _)| *host == address.host && *port == address.port)
         .map(|(.., lag)| lag)
 }
-
-/// Formats a byte count: `3.2GB`, `4GB`.
-pub(crate) fn format_bytes(bytes: f64) -> String {
-    let units =
-        [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)].map(|(name, power)| (name, 2_f64.powi(power)));
-    let (name, unit) = units.into_iter().find(|(_, unit)| bytes >= *unit).unwrap_or(("B", 1.0));
-    format!("{}{name}", (10.0 * bytes / unit).round() / 10.0)
-}

@@ -6,19 +6,25 @@
 mod hit_rate;
 mod metrics;
 mod node;
+mod patterns;
 mod replay;
 mod rules;
 pub(crate) mod sampling;
+mod suggestions;
+mod usage;
 
 pub(crate) use hit_rate::{HitRateEstimate, Prediction};
-pub(crate) use metrics::{Metrics, format_bytes};
+pub(crate) use metrics::Metrics;
 pub(crate) use node::LiveRole;
 pub use node::MeasuredNode;
 pub(crate) use rules::{category, is_problem};
+pub use usage::KeyUsage;
+pub(crate) use usage::{KeyCounter, UsageRow};
 
 use crate::check::lint_level;
 use crate::diagnostic::{Diagnostic, Level, Rule};
 use crate::model::Model;
+use crate::sizing::{Estimate, estimate};
 use crate::spec::Date;
 use rules::NodeCheck;
 
@@ -30,7 +36,18 @@ pub struct Analysis<'a> {
     pub metrics: Metrics,
     /// The hit rate with more or less memory, or why it cannot be predicted. `None` if it has no primary.
     pub prediction: Option<Result<Prediction, String>>,
+    /// What fills the memory of its primaries. `None` if no keys were read.
+    pub usage: Option<KeyUsage<'a>>,
+    /// The estimated bytes of each keyspace that declares its size, by name.
+    declared: Vec<(&'a str, Estimate)>,
     pub nodes: Vec<NodeAnalysis<'a>>,
+}
+
+impl Analysis<'_> {
+    pub(crate) fn declared_bytes(&self, row: &UsageRow<'_>) -> Option<Estimate> {
+        let name = &row.keyspace?.name.value;
+        self.declared.iter().find(|(other, _)| other == name).map(|(_, bytes)| *bytes)
+    }
 }
 
 #[derive(Debug)]
@@ -50,7 +67,7 @@ impl<'a> NodeAnalysis<'a> {
         model: Option<&Model>,
         today: Date,
     ) -> Self {
-        let (mut rules, mut diagnostics) = (Vec::new(), Vec::new());
+        let (mut rules, mut diagnostics) = (Vec::new(), node.config_findings.clone());
         for check in inventory::iter::<NodeCheck> {
             let level = match model.zip(node.spec_node) {
                 Some((model, declared)) => lint_level(model, today, check.rule, declared.owner()),
@@ -71,13 +88,26 @@ impl<'a> NodeAnalysis<'a> {
 }
 
 /// Runs the rules at the levels that the model's `[lints]` sets. The nodes of a deployment must be consecutive.
-pub fn analyze<'a>(nodes: &'a [MeasuredNode<'a>], model: Option<&Model>, today: Date) -> Vec<Analysis<'a>> {
+pub fn analyze<'a>(
+    nodes: &'a [MeasuredNode<'a>],
+    model: Option<&'a Model>,
+    today: Date,
+) -> Vec<Analysis<'a>> {
+    let sizings = model.filter(|_| nodes.iter().any(|node| node.key_usage.is_some())).map(estimate);
+    let keyspaces = sizings.iter().flatten().flat_map(|sizing| &sizing.keyspaces);
+    let declared: Vec<_> = keyspaces.map(|size| (size.keyspace.name.as_str(), size.total())).collect();
     let analysis = |group: &'a [MeasuredNode<'a>]| {
-        let nodes: Vec<_> = group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
+        let mut nodes: Vec<_> =
+            group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
+        if let Some(model) = model {
+            suggestions::withhold_conflicting(&mut nodes, model, today);
+        }
         Analysis {
             name: &group[0].group_name,
             metrics: Metrics::total(&nodes),
             prediction: hit_rate::predict(group),
+            usage: KeyUsage::total(group.iter()),
+            declared: declared.clone(),
             nodes,
         }
     };

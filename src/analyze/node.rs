@@ -2,12 +2,13 @@
 
 use time::OffsetDateTime;
 
+use super::KeyUsage;
 use crate::diagnostic::{Diagnostic, Location, Rule, Syntax};
 use crate::live::{
     ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, SentinelState,
     ServerState,
 };
-use crate::model::{AnyNode, Deployment, EffectiveConfig};
+use crate::model::{AnyNode, Deployment, EffectiveConfig, Keyspace};
 
 /// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
 const MIN_EVICTABLE_FRACTION: f64 = 0.1;
@@ -22,6 +23,8 @@ pub struct MeasuredNode<'m> {
     pub name: String,
     /// The node in the spec, if there is one.
     pub spec_node: Option<AnyNode<'m>>,
+    /// The keyspaces of its deployment.
+    pub keyspaces: Vec<&'m Keyspace>,
     pub connection: ConnectionDetails,
     pub first_reading: Reading,
     pub last_reading: Reading,
@@ -29,6 +32,10 @@ pub struct MeasuredNode<'m> {
     pub now: OffsetDateTime,
     /// Samples of the same slice of its keys, oldest first.
     pub samples: Result<Vec<KeySample>, Error>,
+    /// What fills its memory, if its keys were read.
+    pub key_usage: Option<KeyUsage<'m>>,
+    /// What the rules of `check` find in its configuration. Only set without a spec.
+    pub config_findings: Vec<Diagnostic>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
     pub hot_keys: Result<Vec<(String, f64)>, Error>,
 }
@@ -221,9 +228,7 @@ impl MeasuredNode<'_> {
 
     /// The number of keys in all databases, and of those with a TTL.
     pub(crate) fn total_and_expiring_keys(&self) -> (f64, f64) {
-        let databases = || self.info_fields().filter(|(name, _)| name.starts_with("db"));
-        let sum = |name| databases().filter_map(|(_, line)| subfield::<f64>(line, name)).sum();
-        (sum("keys"), sum("expires"))
+        self.databases().iter().fold((0.0, 0.0), |sum, (_, keys, expiring)| (sum.0 + keys, sum.1 + expiring))
     }
 
     /// Whether its policy finds enough keys to evict.
@@ -234,7 +239,7 @@ impl MeasuredNode<'_> {
     }
 
     /// The keys of the first sample.
-    pub(super) fn sampled_keys(&self) -> &[SampledKey] {
+    pub(crate) fn sampled_keys(&self) -> &[SampledKey] {
         self.samples.iter().flatten().next().map_or(&[], |sample| &sample.keys)
     }
 
@@ -253,6 +258,11 @@ impl MeasuredNode<'_> {
 
     pub(super) fn deployment(&self) -> Option<&Deployment> {
         if let Some(AnyNode::Server(deployment, _)) = self.spec_node { Some(deployment) } else { None }
+    }
+
+    /// Whether the rendered client uses it. Its reads of versions count as hits and misses too.
+    pub(crate) fn has_rendered_client(&self) -> bool {
+        self.server().is_some() && self.keyspaces.iter().any(|keyspace| keyspace.is_cached())
     }
 
     /// Whether the spec says that all its data can be computed again.
@@ -278,11 +288,11 @@ fn calls(reading: &Reading, command: &str) -> f64 {
     lines.filter_map(|(_, line)| subfield::<f64>(line, "calls")).sum()
 }
 
-/// Estimates how many OBJECT calls, and how many TTL or TYPE calls, came from key sampling. Applications rarely use
-/// OBJECT, and sampling sends one TTL or TYPE for each.
+/// Estimates how many OBJECT calls, and how many TTL or TYPE calls, came from reading keys. Applications rarely use
+/// OBJECT or MEMORY, and we send at most one TTL and one TYPE with each MEMORY USAGE.
 fn sampling_calls(reading: &Reading) -> (f64, f64) {
-    let objects = calls(reading, "object");
-    (objects, (calls(reading, "ttl") + calls(reading, "type")).min(objects))
+    let keys = calls(reading, "memory");
+    (calls(reading, "object"), calls(reading, "ttl").min(keys) + calls(reading, "type").min(keys))
 }
 
 /// Keyspace hits, excluding our own sampling: OBJECT, TTL and TYPE count as hits, MEMORY USAGE does not.

@@ -10,28 +10,29 @@ const SAMPLES_PER_EVICTION_AGE: f64 = 3.0;
 /// This many samples span ten times the eviction age. More would not improve the prediction.
 const MAX_SAMPLES: usize = 30;
 
-/// Every primary with keys is sampled once. A full LRU cache is sampled repeatedly, to predict its hit rate.
-pub(crate) fn is_due(node: &MeasuredNode<'_>) -> bool {
+/// Whether the keys of a node are read: it is a primary, or a replica whose primary is not among `nodes`.
+pub(crate) fn represents_its_keys(node: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> bool {
+    let is_primary = |node: &MeasuredNode<'_>| node.role() == LiveRole::Primary;
+    let mut group =
+        nodes.iter().filter(|other| other.group_name == node.group_name && other.server().is_some());
+    node.total_and_expiring_keys().0 > 0.0
+        && (is_primary(node)
+            || !group.clone().any(is_primary) && group.next().is_some_and(|first| first.name == node.name))
+}
+
+/// Every node that represents its keys is sampled once. A full LRU cache is sampled repeatedly, to predict its hit rate.
+pub(crate) fn is_due(node: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> bool {
     let Ok(samples) = &node.samples else { return false };
-    let Some(last) = samples.last() else {
-        return node.role() == LiveRole::Primary && node.total_and_expiring_keys().0 > 0.0;
-    };
+    let Some(last) = samples.last() else { return represents_its_keys(node, nodes) };
     let interval = || (eviction_age_seconds(last) / SAMPLES_PER_EVICTION_AGE).max(MIN_INTERVAL_SECONDS);
     is_full_lru_cache(node)
         && samples.len() < MAX_SAMPLES
         && last.taken_at.elapsed().as_secs_f64() >= interval()
 }
 
-/// The index of a replica to sample instead of `primary`, to take load off it. That is not possible if idle times or
-/// LFU counters matter, which are not replicated, or in a cluster, where replicas redirect.
-pub(crate) fn replica_to_sample(primary: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> Option<usize> {
-    if is_full_lru_cache(primary)
-        || primary.eviction_policy().ends_with("lfu")
-        || primary.server()?.cluster_info.is_some()
-    {
-        return None;
-    }
-    nodes.iter().position(|node| node.replicates_from(primary))
+/// Whether a sample must come from the node itself, because idle times or LFU counters matter. They are not replicated.
+pub(crate) fn needs_ages(node: &MeasuredNode<'_>) -> bool {
+    is_full_lru_cache(node) || node.eviction_policy().ends_with("lfu")
 }
 
 fn is_full_lru_cache(node: &MeasuredNode<'_>) -> bool {

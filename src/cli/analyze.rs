@@ -1,6 +1,7 @@
 //! `cachewright analyze`.
 
 use std::io::IsTerminal;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,16 +12,19 @@ use super::output::Output;
 use super::progress::Progress;
 use super::spec::LoadedSpec;
 use super::url::{self, ServerUrl};
-use crate::analyze::analyze;
+use crate::analyze::{analyze, sampling};
 use crate::diagnostic::Sources;
 use crate::live::select;
 use crate::pipeline::clock::today;
-use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
+use crate::pipeline::measure::{
+    Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
+};
 use crate::report::analyze::{AnalyzeReport, emit};
 use crate::report::drift::{HumanOptions, LiveFormat};
 use crate::servers::value::parse_duration;
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(super) struct AnalyzeArgs {
     /// The spec; `-` reads standard input
     #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
@@ -41,8 +45,16 @@ pub(super) struct AnalyzeArgs {
     time: Duration,
 
     /// Refresh until interrupted, like `top`. Samples no keys
-    #[arg(long, conflicts_with_all = ["format", "hot_keys"])]
+    #[arg(long, conflicts_with_all = ["format", "hot_keys", "full"])]
     watch: bool,
+
+    /// Read the size of every key instead of a sample, on a replica if there is one
+    #[arg(long)]
+    full: bool,
+
+    /// How many keys `--full` reads per second on each server; 0 for no limit
+    #[arg(long, value_name = "KEYS", default_value = "20000", requires = "full")]
+    rate: u32,
 
     /// Find hot keys with HOTKEYS (Redis 8.6). This starts tracking on the servers, which ends by itself
     #[arg(long)]
@@ -111,8 +123,22 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
     let no_sources = Sources::default();
     loop {
         let progress = Progress::start("measuring", seconds, !args.watch && std::io::stderr().is_terminal());
-        let nodes = measure(&endpoints, measure_options, || progress.step());
+        let mut nodes = measure(&endpoints, measure_options, || progress.step());
         progress.finish();
+        if args.full {
+            let owners = nodes.iter().filter(|node| sampling::represents_its_keys(node, &nodes));
+            #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "they are counts")]
+            let keys =
+                owners.map(|node| node.total_and_expiring_keys().0 as usize).fold(0, usize::saturating_add);
+            let progress = Progress::start("reading keys", keys, std::io::stderr().is_terminal());
+            scan_all(&endpoints, &mut nodes, NonZeroU32::new(args.rate), measure_options, |keys| {
+                progress.advance(keys);
+            });
+            progress.finish();
+        }
+        if spec.is_none() && !args.watch {
+            check_configurations(&endpoints, &mut nodes, measure_options.timeouts, today());
+        }
         let deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
         let report = AnalyzeReport {
             name: spec.map_or("", |spec| &spec.model.name),

@@ -17,6 +17,7 @@ use crate::report::inventory::Inventory;
 use crate::report::json::CheckReport;
 use crate::report::{self, PrintOptions};
 use crate::servers::catalog::Release;
+use crate::sizing::estimate;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckArgs {
@@ -44,6 +45,10 @@ pub(super) struct CheckArgs {
     /// Apply all fixes that are certain, and report what is left
     #[arg(long)]
     fix: bool,
+
+    /// Also show how much memory the keyspaces of a spec need
+    #[arg(long, conflicts_with = "format")]
+    memory: bool,
 
     /// How to print findings
     #[arg(long, value_name = "FORMAT", default_value = "human")]
@@ -148,6 +153,10 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
+    }
+    if args.memory {
+        let models = results().filter_map(|compiled| compiled.model.as_ref());
+        output.print(report::sizing::render(&models.flat_map(estimate).collect::<Vec<_>>()));
     }
 }
 

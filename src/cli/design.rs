@@ -4,8 +4,10 @@ use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::report::design;
+use crate::servers::catalog::{Engine, Release, VersionRange};
 use crate::servers::value::parse_size;
 
+const DEFAULT_RELEASE: Release = Release { engine: Engine::Redis, versions: VersionRange::minor(8, 8) };
 const MAX_ENTRIES: u64 = 1_000_000_000_000;
 
 #[derive(Debug, clap::Args)]
@@ -35,23 +37,23 @@ fn parse_count(text: &str) -> Result<u64, &'static str> {
         .ok_or("write a whole number above 0, such as 5000, 50k or 2M")
 }
 
-fn first_deployment() -> Option<String> {
+/// The name and the version of a deployment in cachewright.toml, or of its first one.
+fn find_deployment(wanted: Option<&str>) -> Option<(String, Release)> {
     let model = FileAccessArgs::default().compile_spec(DEFAULT_SPEC.as_ref()).model?;
-    let memcached = model.memcached.iter().map(|deployment| &deployment.name);
-    model
-        .deployments
-        .iter()
-        .map(|deployment| &deployment.name)
-        .chain(memcached)
-        .next()
-        .map(|name| name.value.clone())
+    let memcached = model.memcached.iter().map(|deployment| (&deployment.name, deployment.target));
+    let mut all =
+        model.deployments.iter().map(|deployment| (&deployment.name, deployment.target)).chain(memcached);
+    let (name, target) = all.find(|(name, _)| wanted.is_none_or(|wanted| wanted == name.value))?;
+    Some((name.value.clone(), target.release()))
 }
 
 pub(super) fn run(args: &DesignArgs, output: &mut Output) -> Exit {
     let text = match &args.use_case {
         Some(use_case) => {
-            let deployment = args.deployment.clone().or_else(first_deployment);
-            design::proposal(use_case, deployment.as_deref().unwrap_or("main"), args.entries, args.value_size)
+            let wanted = args.deployment.as_deref();
+            let (name, release) =
+                find_deployment(wanted).unwrap_or((wanted.unwrap_or("main").to_owned(), DEFAULT_RELEASE));
+            design::proposal(use_case, (&name, release), args.entries, args.value_size)
         }
         None => design::list(),
     };

@@ -17,6 +17,7 @@ const GROUPS: &[(&str, &[Entry])] = &[
             ("", "every spec and server below this directory"),
             ("redis.conf --version 7.2", "one file, for that version"),
             ("--deny warnings --format github", "in CI"),
+            ("cachewright.toml --memory", "with the memory that its keyspaces need"),
         ]),
         ("import", &[
             ("compose.yaml -o cachewright.toml", "from files"),
@@ -54,7 +55,7 @@ const GROUPS: &[(&str, &[Entry])] = &[
     ]),
     ("Watch running servers", &[
         ("drift", &[("", "all servers"), ("@cache-a1 --format json", "one host, for programs")]),
-        ("analyze", &[("sessions --for 5m", "with a forecast of the hit rate"), ("--url redis://127.0.0.1", "without a spec")]),
+        ("analyze", &[("sessions --for 5m", "with a forecast of the hit rate"), ("--full", "with the size of every key"), ("--url redis://127.0.0.1", "without a spec")]),
     ]),
     ("Look up", &[
         ("explain", &[

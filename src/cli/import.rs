@@ -11,11 +11,12 @@ use crate::diagnostic::pluralize;
 use crate::files::{check_can_create, write_atomic, write_secrets};
 use crate::import::{Stack, stack_from_account};
 use crate::live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
-use crate::live::{Address, Credentials, TlsClient};
+use crate::live::{Address, ConnectOptions, Credentials, TlsClient};
 use crate::pipeline::clock::today;
 use crate::pipeline::import::{Note, Severity, import, import_caches};
 use crate::pipeline::input::read_stack;
 use crate::pipeline::live_import::LiveImport;
+use crate::pipeline::live_keyspaces;
 use crate::report::table::TextTable;
 use crate::servers::catalog::Release;
 
@@ -58,6 +59,10 @@ pub(super) struct ImportArgs {
     #[arg(long, requires = "url", help_heading = "Connections")]
     follow: bool,
 
+    /// Also propose keyspaces, from the names of a sample of the keys
+    #[arg(long, requires = "url", help_heading = "Connections")]
+    keyspaces: bool,
+
     /// Log in as this user, with the password in `REDISCLI_AUTH`
     #[arg(long, value_name = "USER", requires = "url", help_heading = "Connections")]
     user: Option<String>,
@@ -79,7 +84,8 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         check_can_create(path)?;
     }
     let mut stack = read_stack(&args.files, args.file_access.policy())?;
-    let exit = if args.url.is_empty() { Exit::Clean } else { read_live(args, &mut stack, output)? };
+    let (exit, servers) =
+        if args.url.is_empty() { (Exit::Clean, Vec::new()) } else { read_live(args, &mut stack, output)? };
     if args.redis_cloud {
         let client = CloudClient::from_environment(API_TIMEOUT)?
             .ok_or(format!("set {KEY_VARIABLE} and {SECRET_VARIABLE}"))?;
@@ -121,7 +127,13 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
         output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
-    write_spec(args, &imported.text, missing_variables.into_iter(), exit, output)
+    let (keyspaces, failures) =
+        if args.keyspaces { live_keyspaces::propose(&imported.text, servers) } else { <_>::default() };
+    for failure in &failures {
+        output.eprint(format!("{failure}\n"));
+    }
+    let exit = if failures.is_empty() { exit } else { exit.most_severe(Exit::Unchecked) };
+    write_spec(args, &format!("{}{keyspaces}", imported.text), missing_variables.into_iter(), exit, output)
 }
 
 fn print_notes(notes: &[Note], output: &mut Output) -> Exit {
@@ -152,7 +164,11 @@ fn write_spec<'v>(
     Ok(exit)
 }
 
-fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> Result<Exit, String> {
+fn read_live(
+    args: &ImportArgs,
+    stack: &mut Stack,
+    output: &mut Output,
+) -> Result<(Exit, Vec<ConnectOptions>), String> {
     let addresses: Vec<Address> = args.url.iter().map(|url| url.address.clone()).collect();
     // One login and one kind of connection serve all servers, also those that they report.
     let user = args.url.iter().find_map(|url| url.user.clone()).or(args.user.clone());
@@ -168,11 +184,11 @@ fn read_live(args: &ImportArgs, stack: &mut Stack, output: &mut Output) -> Resul
     for (address, reason) in &summary.failures {
         output.eprint(format!("could not read {address}: {reason}\n"));
     }
-    output.eprint(format!("read {}\n", pluralize(summary.servers_read, "running server")));
+    output.eprint(format!("read {}\n", pluralize(summary.servers.len(), "running server")));
     if !summary.skipped_peers.is_empty() {
         let skipped: Vec<String> = summary.skipped_peers.iter().map(ToString::to_string).collect();
         let help = if args.follow { "add them with --url" } else { "add --follow to include them" };
         output.eprint(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
     }
-    Ok(if summary.failures.is_empty() { Exit::Clean } else { Exit::Unchecked })
+    Ok((if summary.failures.is_empty() { Exit::Clean } else { Exit::Unchecked }, summary.servers))
 }

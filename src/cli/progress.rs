@@ -42,6 +42,10 @@ impl Progress {
         self.bar.inc(1);
     }
 
+    pub(super) fn advance(&self, steps: usize) {
+        self.bar.inc(steps as u64);
+    }
+
     /// Removes the bar.
     pub(super) fn finish(mut self) {
         if let Some((sender, thread)) = self.timer.take() {

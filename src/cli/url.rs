@@ -4,9 +4,7 @@ use std::str::FromStr;
 
 use super::args::ConnectionArgs;
 use super::drift::access::{password_from_env, read_tls_settings};
-use crate::live::{
-    Address, ConnectOptions, ConnectionDetails, Credentials, LoginSource, PasswordSource, TlsClient,
-};
+use crate::live::{Address, ConnectOptions, Credentials, TlsClient};
 use crate::pipeline::measure::Endpoint;
 
 #[derive(Debug, Clone)]
@@ -26,19 +24,7 @@ pub(super) fn endpoints(urls: &[ServerUrl], args: &ConnectionArgs) -> Result<Vec
             tls: if has_tls { Some(TlsClient::new(&read_tls_settings(&args.tls)?)?) } else { None },
             ..ConnectOptions::new(&address)
         };
-        let login = Some(LoginSource { user, password: PasswordSource::Override });
-        endpoints.push(Endpoint {
-            group: endpoints.first().map_or(address.to_string(), |first| first.group.clone()),
-            name: address.to_string(),
-            spec_node: None,
-            connection_details: ConnectionDetails {
-                address,
-                address_override: None,
-                login,
-                tls_cli_args: Vec::new(),
-            },
-            connect_options: Ok(server),
-        });
+        endpoints.push(Endpoint::without_spec(urls[0].address.to_string(), server, user));
     }
     Ok(endpoints)
 }

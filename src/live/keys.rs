@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
-use ::redis::{FromRedisValue, Pipeline, Value, from_redis_value};
+use ::redis::{FromRedisValue, Pipeline, Value, from_redis_value, from_redis_value_ref};
 
 use super::connection::Connection;
 use super::query::{ConnectOptions, RequestError, classify_reply, log_in_and_query};
@@ -14,21 +15,38 @@ use crate::servers::catalog::Version;
 
 /// The first scan stops after this many keys, which bounds the load on the server.
 const SAMPLE_SIZE: usize = 10_000;
-/// How many keys of the first sample are also queried for their type and encoding.
-const KEYS_WITH_ENCODING: usize = 1000;
 /// Keys per pipeline. Kept small because other clients wait while the server processes it.
 const BATCH_SIZE: usize = 100;
 /// The SCAN count near the end of a repeated scan, to avoid overshooting the first one.
 const FINAL_BATCH_SIZE: usize = 10;
 /// A repeated scan fails if its range has grown beyond this many keys.
 const MAX_RESCAN_KEYS: usize = 3 * SAMPLE_SIZE;
+/// Names are cut to this many bytes when they are read, and to fewer characters when they are shown.
+const MAX_NAME_BYTES: usize = 512;
 const MAX_NAME_CHARS: usize = 80;
+
+/// A reply to `TYPE`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "lowercase")]
+pub enum KeyType {
+    String,
+    Hash,
+    List,
+    Set,
+    Zset,
+    Stream,
+    #[strum(to_string = "json", serialize = "ReJSON-RL")]
+    Json,
+    /// Any other type.
+    #[default]
+    Module,
+}
 
 #[derive(Debug, Clone, Default)]
 pub struct SampledKey {
     /// The hash of its whole name.
     pub name_hash: u64,
-    /// Truncated, and set only in the first sample.
+    /// Truncated, and not set in repeated samples.
     pub name: String,
     /// From `MEMORY USAGE`.
     pub bytes: f64,
@@ -36,7 +54,25 @@ pub struct SampledKey {
     pub idle_time_or_frequency: f64,
     /// Seconds until it expires.
     pub ttl: Option<f64>,
-    pub type_and_encoding: Option<(String, String)>,
+    /// Not set in repeated samples.
+    pub key_type: KeyType,
+    /// Only set in the first sample.
+    pub encoding: String,
+}
+
+impl SampledKey {
+    pub(crate) fn display_name(&self) -> String {
+        display_name(self.name.as_bytes())
+    }
+}
+
+/// What to ask about each key, besides its size and TTL.
+#[derive(Clone, Copy)]
+enum Details {
+    /// For the first sample: the type, the encoding, and this command for its age.
+    All(&'static str),
+    Age(&'static str),
+    Type,
 }
 
 /// The keys of database 0 from the start of a SCAN up to `end`.
@@ -55,8 +91,10 @@ pub async fn sample(
     previous: Option<&KeySample>,
     timeouts: Timeouts,
 ) -> Result<KeySample, Error> {
-    let mut session = Session::open(server, timeouts).await?;
+    let mut session = Session::open_for_keys(server, state, timeouts).await?;
     let is_lfu = state.info.get("maxmemory_policy").is_some_and(|policy| policy.ends_with("lfu"));
+    let age = if is_lfu { "OBJECT FREQ" } else { "OBJECT IDLETIME" };
+    let details = if previous.is_none() { Details::All(age) } else { Details::Age(age) };
     let by_slot = state.cluster_info.is_some() && state.identity.version >= Version::new(7, 4, 0);
     let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end_position: 0 };
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
@@ -67,13 +105,7 @@ pub async fn sample(
         let (next, mut names): (u64, Vec<Vec<u8>>) = session.query_one(&scan).await?;
         names.truncate(SAMPLE_SIZE);
         names.retain(|name| seen.insert(hash_key_name(name)));
-        let mut keys = session
-            .describe(&names, is_lfu, previous.is_none() && sample.keys.len() < KEYS_WITH_ENCODING)
-            .await?;
-        for key in keys.iter_mut().filter(|_| previous.is_some()) {
-            key.name = String::new();
-        }
-        sample.keys.append(&mut keys);
+        sample.keys.append(&mut session.describe(&names, details).await?);
         (cursor, sample.end_position) = (next, scan_position(next, by_slot));
         let elapsed = sample.taken_at.elapsed();
         match previous {
@@ -89,6 +121,43 @@ pub async fn sample(
             _ => {}
         }
     }
+}
+
+/// Passes every key of these databases to `visit`, at up to `keys_per_second`. SCAN can return a key twice if the table
+/// shrinks meanwhile.
+pub(crate) async fn scan_all(
+    server: &ConnectOptions,
+    state: &ServerState,
+    databases: &[u32],
+    keys_per_second: Option<NonZeroU32>,
+    timeouts: Timeouts,
+    mut visit: impl FnMut(u32, &[SampledKey]),
+) -> Result<(), Error> {
+    let mut session = Session::open_for_keys(server, state, timeouts).await?;
+    let mut selected = 0;
+    let mut next_batch = tokio::time::Instant::now();
+    for &database in databases {
+        if std::mem::replace(&mut selected, database) != database {
+            session.query_one::<()>(&format!("SELECT {database}")).await?;
+        }
+        let mut cursor = 0_u64;
+        loop {
+            let names: Vec<Vec<u8>>;
+            (cursor, names) = session.query_one(&format!("SCAN {cursor} COUNT {BATCH_SIZE}")).await?;
+            visit(database, &session.describe(&names, Details::Type).await?);
+            if cursor == 0 {
+                break;
+            }
+            if let Some(rate) = keys_per_second {
+                let keys = u32::try_from(names.len().max(1)).unwrap_or(u32::MAX);
+                // After a stall, go on at the same rate and do not catch up.
+                next_batch = (next_batch + Duration::from_secs(1) * keys / rate.get())
+                    .max(tokio::time::Instant::now());
+                tokio::time::sleep_until(next_batch).await;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Maps a SCAN cursor to a monotonic position. SCAN increments the bit-reversed cursor, so the position does not depend
@@ -148,35 +217,50 @@ impl<'s> Session<'s> {
         Ok(Session { server, connection })
     }
 
-    /// Reads the metadata of these keys, skipping those that no longer exist.
-    async fn describe(
-        &mut self,
-        names: &[Vec<u8>],
-        is_lfu: bool,
-        with_encoding: bool,
-    ) -> Result<Vec<SampledKey>, Error> {
-        let mut requests =
-            vec![if is_lfu { "OBJECT FREQ" } else { "OBJECT IDLETIME" }, "MEMORY USAGE", "TTL"];
-        if with_encoding {
-            requests.extend(["TYPE", "OBJECT ENCODING"]);
+    /// Lets the replica of a cluster answer for its primary's keys.
+    async fn open_for_keys(
+        server: &'s ConnectOptions,
+        state: &ServerState,
+        timeouts: Timeouts,
+    ) -> Result<Self, Error> {
+        let mut session = Session::open(server, timeouts).await?;
+        if state.cluster_info.is_some() && state.info.get("role").is_some_and(|role| role == "slave") {
+            session.query_one::<()>("READONLY").await?;
         }
-        let batch = names
-            .iter()
-            .flat_map(|name| requests.iter().map(move |command_line| (*command_line, Some(name))));
-        let replies = self.query(&batch.collect::<Vec<_>>()).await?;
+        Ok(session)
+    }
+
+    /// Reads the metadata of these keys, skipping those that no longer exist.
+    async fn describe(&mut self, names: &[Vec<u8>], details: Details) -> Result<Vec<SampledKey>, Error> {
+        let (age, others): (_, &[&str]) = match details {
+            Details::All(age) => (Some(age), &["MEMORY USAGE", "TTL", "TYPE", "OBJECT ENCODING"]),
+            Details::Age(age) => (Some(age), &["MEMORY USAGE", "TTL"]),
+            Details::Type => (None, &["MEMORY USAGE", "TTL", "TYPE"]),
+        };
+        let requests: Vec<&str> = age.into_iter().chain(others.iter().copied()).collect();
+        let replies = self.query(&requests, &names.iter().map(Some).collect::<Vec<_>>()).await?;
         let key = |(name, replies): (&Vec<u8>, &[Value])| {
-            let text = |index: usize| from_redis_value::<String>(replies.get(index)?.clone()).ok();
-            let number = |index| {
-                text(index)?.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0)
+            let mut replies = replies.iter();
+            let mut number = || match replies.next()? {
+                #[allow(clippy::cast_precision_loss, reason = "sizes and seconds are far below 2^53")]
+                Value::Int(number @ 0..) => Some(*number as f64),
+                _ => None,
             };
-            let (usage, bytes, ttl) = (number(0)?, number(1)?, number(2));
+            let (age, bytes, ttl) = (if age.is_some() { number()? } else { 0.0 }, number()?, number());
+            let mut text = || replies.next().and_then(|reply| from_redis_value_ref::<String>(reply).ok());
+            let (key_type, encoding) = (text(), text());
+            if key_type.as_deref() == Some("none") {
+                return None;
+            }
+            let kept = if key_type.is_some() { name.len().min(MAX_NAME_BYTES) } else { 0 };
             Some(SampledKey {
                 name_hash: hash_key_name(name),
-                name: display_name(name),
-                idle_time_or_frequency: usage,
+                name: String::from_utf8_lossy(&name[..kept]).into_owned(),
+                idle_time_or_frequency: age,
                 bytes,
                 ttl,
-                type_and_encoding: text(3).zip(text(4)),
+                key_type: key_type.and_then(|name| name.parse().ok()).unwrap_or_default(),
+                encoding: encoding.unwrap_or_default(),
             })
         };
         Ok(names.iter().zip(replies.chunks(requests.len())).filter_map(key).collect())
@@ -184,26 +268,31 @@ impl<'s> Session<'s> {
 
     async fn query_one<T: FromRedisValue>(&mut self, command_line: &str) -> Result<T, Error> {
         let reply =
-            self.query(&[(command_line, None)]).await?.pop().and_then(|reply| from_redis_value(reply).ok());
+            self.query(&[command_line], &[None]).await?.pop().and_then(|reply| from_redis_value(reply).ok());
         reply.ok_or_else(|| command_error(command_line, &RequestError::Malformed))
     }
 
-    /// Sends commands, each with its key if it has one.
-    async fn query(&mut self, requests: &[(&str, Option<&Vec<u8>>)]) -> Result<Vec<Value>, Error> {
+    /// Sends all commands for each key.
+    async fn query(
+        &mut self,
+        command_lines: &[&str],
+        keys: &[Option<&Vec<u8>>],
+    ) -> Result<Vec<Value>, Error> {
         let mut commands = Pipeline::new();
-        for (command_line, key) in requests {
-            let mut parts = command_line.split(' ');
-            let command = parts.next().and_then(|name| self.server.command(name));
-            let command = command.ok_or_else(|| command_error(command_line, &RequestError::Disabled))?;
-            commands.add_command(command).arg(parts.collect::<Vec<_>>()).arg(key);
+        for key in keys {
+            for command_line in command_lines {
+                let mut parts = command_line.split(' ');
+                let command = parts.next().and_then(|name| self.server.command(name));
+                let command = command.ok_or_else(|| command_error(command_line, &RequestError::Disabled))?;
+                commands.add_command(command).arg(parts.collect::<Vec<_>>()).arg(key);
+            }
         }
-        let replies = self.connection.query(&commands).await.into_iter().zip(requests);
+        let replies = self.connection.query(&commands).await.into_iter().zip(command_lines.iter().cycle());
         let has_moved = |message: &str| message.starts_with("ASK ") || message.starts_with("MOVED ");
-        let values =
-            replies.map(|(reply, (command_line, _))| match classify_reply(reply?, &self.connection)? {
-                Err(RequestError::ErrorReply(message)) if has_moved(&message) => Ok(Value::Nil),
-                reply => reply.map_err(|error| command_error(command_line, &error)),
-            });
+        let values = replies.map(|(reply, command_line)| match classify_reply(reply?, &self.connection)? {
+            Err(RequestError::ErrorReply(message)) if has_moved(&message) => Ok(Value::Nil),
+            reply => reply.map_err(|error| command_error(command_line, &error)),
+        });
         values.collect()
     }
 }

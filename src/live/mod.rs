@@ -35,7 +35,7 @@ pub use fleet::{FleetAccess, LoginOverride, NodeState, observe};
 pub(crate) use fleet::{connect_options, declared_address, observe_node, renamed_commands, run_concurrently};
 pub(crate) use identity::Identity;
 pub use keys::{KeySample, sample};
-pub(crate) use keys::{SampledKey, hot_keys, start_hot_key_tracking};
+pub(crate) use keys::{KeyType, SampledKey, hot_keys, scan_all, start_hot_key_tracking};
 pub(crate) use login::{LoginSource, PasswordSource};
 pub(crate) use memcached::{MemcachedState, observe_memcached};
 pub(crate) use query::RequestError;

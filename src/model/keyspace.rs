@@ -6,10 +6,6 @@ use super::{Deployment, Model, User};
 use crate::diagnostic::{Span, Spanned};
 use crate::spec::{DataType, KeyTemplate, KeyspaceSpec, Strategy, UserSpec};
 
-/// Approximate bytes per key with a TTL, excluding name and value. Fits Redis 7.0; Valkey 8.1 needs less.
-const KEY_OVERHEAD: u64 = 100;
-/// Approximate size of a version key's suffix and value.
-const VERSION_BYTES: u64 = 50;
 const DEFAULT_POOL_SIZE: i64 = 20;
 
 /// A family of keys with one key template and one purpose.
@@ -59,21 +55,18 @@ impl Keyspace {
         (self.strategy.value == Strategy::WriteBehind).then(|| format!("{prefix}#{}#queue", self.name.value))
     }
 
-    /// The estimated memory in bytes, and the formula to show in messages.
-    pub(crate) fn estimated_memory(&self) -> Option<(u64, String)> {
-        let entries = self.spec.entries?.value.unsigned_abs();
-        Some(estimate_memory(&self.key, entries, self.spec.value_size?.value.0, self.is_cached()))
+    /// Whether the rendered client stores this key for it: a version, a lock or a queue.
+    pub(crate) fn has_helper(&self, key: &str) -> bool {
+        let Some((base, _)) = key.split_once('#').filter(|_| self.is_cached()) else { return false };
+        self.key.matches(base)
+            || self.tags.iter().any(|tag| tag.key.matches(base))
+            || self.queue_key().is_some_and(|queue| key.starts_with(&queue))
     }
-}
 
-/// Estimates memory in bytes, and returns the formula to show in messages. A cached entry has a second key for its
-/// version.
-pub(crate) fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
-    let key = key.example().len() as u64;
-    // `value / 8` approximates allocator padding: there are four size classes per power of two.
-    let overhead = KEY_OVERHEAD + value / 8 + if is_cached { key + KEY_OVERHEAD + VERSION_BYTES } else { 0 };
-    let bytes = entries.saturating_mul(value.saturating_add(key + overhead));
-    (bytes, format!("{entries} × ({key} key + {value} value + {overhead} overhead) bytes"))
+    /// The expected number of keys; 1 if the spec does not say.
+    pub(crate) fn entries(&self) -> u64 {
+        self.spec.entries.map_or(1, |entries| entries.unsigned_abs().max(1))
+    }
 }
 
 /// A user's access to a keyspace.

@@ -25,7 +25,7 @@ pub(crate) use effective_config::{EffectiveConfig, NodeGroup, OUTPUT_LIMITS};
 pub(crate) use expected::readable_config;
 pub use expected::{ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, listed_config};
 pub(crate) use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
-pub(crate) use keyspace::{Application, Grant, Keyspace, Tag, estimate_memory, identifier};
+pub(crate) use keyspace::{Application, Grant, Keyspace, Tag, identifier};
 pub use lower::lower;
 pub(crate) use lower::{ZONES, node_type, service_version};
 pub(crate) use managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property};

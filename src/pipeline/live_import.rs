@@ -22,7 +22,8 @@ pub(crate) struct LiveImport<'a> {
 
 #[derive(Default)]
 pub(crate) struct LiveImportSummary {
-    pub(crate) servers_read: usize,
+    /// How to connect to each server that was read.
+    pub(crate) servers: Vec<ConnectOptions>,
     /// The servers that could not be read, with the reason.
     pub(crate) failures: Vec<(Address, String)>,
     /// Peers that were reported but not contacted.
@@ -52,7 +53,7 @@ impl LiveImport<'_> {
             match server_from_state(stack, &address, &state) {
                 Ok(config) => {
                     stack.servers.push(config);
-                    summary.servers_read += 1;
+                    summary.servers.push(server.clone());
                 }
                 Err(reason) => {
                     let title = format!("the spec lacks {address}, which could not be read");

@@ -1,14 +1,19 @@
 //! Collects the data for `analyze`: two readings of each server, and key samples in between.
 
+use std::num::NonZeroU32;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::analyze::{LiveRole, MeasuredNode, sampling};
+use super::existing::check_stack;
+use crate::analyze::{KeyCounter, LiveRole, MeasuredNode, sampling};
+use crate::diagnostic::{Diagnostic, Level};
+use crate::import::{Stack, server_from_state};
 use crate::live::{
-    self, ConnectOptions, ConnectionDetails, Error, FleetAccess, NodeState, Reading, Timeouts,
-    run_concurrently,
+    self, ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource,
+    Reading, Timeouts, run_concurrently,
 };
-use crate::model::{AnyNode, Model};
+use crate::model::{AnyNode, Keyspace, Model};
+use crate::spec::Date;
 
 const TICK: Duration = Duration::from_secs(1);
 
@@ -17,8 +22,28 @@ pub(crate) struct Endpoint<'m> {
     pub(crate) group: String,
     pub(crate) name: String,
     pub(crate) spec_node: Option<AnyNode<'m>>,
+    pub(crate) keyspaces: Vec<&'m Keyspace>,
     pub(crate) connection_details: ConnectionDetails,
     pub(crate) connect_options: Result<ConnectOptions, Error>,
+}
+
+impl Endpoint<'_> {
+    /// `user` is the one that the command line names, also if there is no password for it.
+    pub(crate) fn without_spec(group: String, server: ConnectOptions, user: Option<String>) -> Self {
+        Endpoint {
+            group,
+            name: server.address.to_string(),
+            spec_node: None,
+            keyspaces: Vec::new(),
+            connection_details: ConnectionDetails {
+                address: server.address.clone(),
+                address_override: None,
+                login: Some(LoginSource { user, password: PasswordSource::Override }),
+                tls_cli_args: Vec::new(),
+            },
+            connect_options: Ok(server),
+        }
+    }
 }
 
 pub(crate) fn endpoints<'m>(
@@ -31,6 +56,11 @@ pub(crate) fn endpoints<'m>(
             group: node.group_dir(),
             name: node.id().to_string(),
             spec_node: Some(*node),
+            keyspaces: if let AnyNode::Server(deployment, _) = node {
+                model.keyspaces_in(&deployment.name).collect()
+            } else {
+                Vec::new()
+            },
             connection_details: ConnectionDetails::new(model, node, access),
             connect_options: server,
         });
@@ -66,10 +96,14 @@ pub(crate) fn measure<'m>(
             first_reading: first,
             now: time::OffsetDateTime::now_utc(),
             samples: Ok(Vec::new()),
+            keyspaces: endpoint.keyspaces.clone(),
+            key_usage: None,
+            config_findings: Vec::new(),
             hot_keys: Ok(Vec::new()),
         }
     });
-    let mut measurement = Measurement { endpoints, options, nodes: nodes.collect() };
+    let mut measurement =
+        Measurement { endpoints, options, nodes: nodes.collect(), failed_at: vec![None; endpoints.len()] };
     let tracks_hot_keys = |node: &MeasuredNode<'_>| {
         options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
     };
@@ -101,7 +135,86 @@ pub(crate) fn measure<'m>(
     if options.sample_keys {
         measurement.sample();
     }
+    for node in measurement
+        .nodes
+        .iter_mut()
+        .filter(|node| node.samples.as_ref().is_ok_and(|samples| !samples.is_empty()))
+    {
+        let mut counter = KeyCounter::new(&node.keyspaces);
+        for key in node.sampled_keys() {
+            counter.add(0, key);
+        }
+        node.key_usage = Some(counter.finish(node, false));
+    }
     measurement.nodes
+}
+
+/// Replaces the sampled key usage with that of all keys. Calls `on_keys` with the size of each batch.
+pub(crate) fn scan_all<'m>(
+    endpoints: &[Endpoint<'m>],
+    nodes: &mut [MeasuredNode<'m>],
+    keys_per_second: Option<NonZeroU32>,
+    options: MeasureOptions,
+    on_keys: impl Fn(usize),
+) {
+    let selected: Vec<usize> =
+        (0..nodes.len()).filter(|index| sampling::represents_its_keys(&nodes[*index], nodes)).collect();
+    let results = run_concurrently(selected.iter(), options.concurrency, async |&index| {
+        let source = replica_or_itself(index, nodes);
+        let (node, mut counter) = (&nodes[index], KeyCounter::new(&nodes[index].keyspaces));
+        let databases: Vec<u32> = node.databases().iter().map(|database| database.0).collect();
+        let (server, state) =
+            (endpoints[source].connect_options.clone()?, nodes[source].server().ok_or(Error::Timeout)?);
+        live::scan_all(&server, state, &databases, keys_per_second, options.timeouts, |database, keys| {
+            for key in keys {
+                counter.add(database, key);
+            }
+            on_keys(keys.len());
+        })
+        .await?;
+        Ok(counter.finish(node, true))
+    });
+    for (index, result) in selected.into_iter().zip(results) {
+        match result {
+            Ok(usage) => nodes[index].key_usage = Some(usage),
+            Err(error) => nodes[index].samples = Err(error),
+        }
+    }
+}
+
+/// The node to read a node's keys from: a replica, to take load off the primary.
+fn replica_or_itself(index: usize, nodes: &[MeasuredNode<'_>]) -> usize {
+    nodes.iter().position(|node| node.replicates_from(&nodes[index])).unwrap_or(index)
+}
+
+/// Runs the rules of `check` on the configuration of each Redis or Valkey server, and keeps the errors and warnings.
+pub(crate) fn check_configurations(
+    endpoints: &[Endpoint<'_>],
+    nodes: &mut [MeasuredNode<'_>],
+    timeouts: Timeouts,
+    today: Date,
+) {
+    for (endpoint, node) in
+        endpoints.iter().zip(nodes).filter(|(_, node)| node.server().is_some() && node.is_fully_checked())
+    {
+        let Ok(server) = &endpoint.connect_options else { continue };
+        let state = live::detect_and_observe(server, false, timeouts).unwrap_or_else(NodeState::Unknown);
+        let mut stack = Stack::default();
+        let Ok(existing) = server_from_state(&mut stack, &server.address, &state) else { continue };
+        stack.servers.push(existing);
+        let checked = check_stack(&stack, None, today);
+        let findings = checked
+            .diagnostics
+            .iter()
+            .filter(|finding| finding.rule.is_lint() && finding.level <= Level::Warning);
+        node.config_findings = findings
+            .map(|finding| Diagnostic {
+                level: finding.level,
+                help: finding.help.clone(),
+                ..node.diagnostic(finding.rule, &finding.title)
+            })
+            .collect();
+    }
 }
 
 fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
@@ -112,6 +225,8 @@ struct Measurement<'r, 'm> {
     endpoints: &'r [Endpoint<'m>],
     options: MeasureOptions,
     nodes: Vec<MeasuredNode<'m>>,
+    /// For each node, when a repeated sample last failed.
+    failed_at: Vec<Option<Instant>>,
 }
 
 impl<'m> Measurement<'_, 'm> {
@@ -129,20 +244,28 @@ impl<'m> Measurement<'_, 'm> {
         selected.into_iter().zip(replies).collect()
     }
 
-    /// Takes the samples that are due.
+    /// Takes the samples that are due. A repeated sample that fails only leaves a gap.
     fn sample(&mut self) {
-        let taken = self.query(sampling::is_due, async |server, node| {
-            let previous = node.samples.iter().flatten().last();
-            let (server, node) = sampling::replica_to_sample(node, &self.nodes)
-                .and_then(|index| {
-                    Some((self.endpoints[index].connect_options.as_ref().ok()?, &self.nodes[index]))
-                })
-                .unwrap_or((server, node));
-            live::sample(server, node.server().ok_or(Error::Timeout)?, previous, self.options.timeouts).await
+        let (nodes, interval) = (&self.nodes, Duration::from_secs_f64(sampling::MIN_INTERVAL_SECONDS));
+        let is_due = |index: &usize| {
+            sampling::is_due(&nodes[*index], nodes)
+                && self.failed_at[*index].is_none_or(|time| time.elapsed() >= interval)
+        };
+        let due: Vec<usize> = (0..nodes.len()).filter(is_due).collect();
+        let taken = run_concurrently(due.iter(), self.options.concurrency, async |&index| {
+            let source =
+                if sampling::needs_ages(&nodes[index]) { index } else { replica_or_itself(index, nodes) };
+            let (server, state) = (
+                self.endpoints[source].connect_options.clone()?,
+                nodes[source].server().ok_or(Error::Timeout)?,
+            );
+            live::sample(&server, state, nodes[index].samples.iter().flatten().last(), self.options.timeouts)
+                .await
         });
-        for (index, sample) in taken {
+        for (index, sample) in due.into_iter().zip(taken) {
             match (&mut self.nodes[index].samples, sample) {
                 (Ok(samples), Ok(sample)) => samples.push(sample),
+                (Ok(samples), Err(_)) if !samples.is_empty() => self.failed_at[index] = Some(Instant::now()),
                 (samples, sample) => *samples = sample.map(|sample| vec![sample]),
             }
         }

@@ -13,6 +13,7 @@ pub mod import;
 pub(crate) mod input;
 pub(crate) mod layers;
 pub(crate) mod live_import;
+pub(crate) mod live_keyspaces;
 pub(crate) mod local;
 mod locate;
 pub(crate) mod measure;

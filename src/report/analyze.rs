@@ -3,6 +3,7 @@
 mod human;
 mod json;
 mod prometheus;
+mod usage;
 
 use super::ci::{self, CiFormat, Suite};
 use super::drift::advice::advice;

@@ -8,13 +8,11 @@ use serde_json::{Value, json};
 
 use super::table::TextTable;
 use crate::escape::string_literal;
-use crate::model::estimate_memory;
+use crate::pipeline::example::compile_example;
 use crate::render::environment;
-use crate::servers::value::{format_size, format_size_rounded};
-
-const MIB: u64 = 1 << 20;
-/// Larger value sizes are rounded down to whole MiB, for readability.
-const MAX_EXACT_SIZE: u64 = 10 * MIB;
+use crate::servers::catalog::{Engine, Release};
+use crate::servers::value::format_size;
+use crate::sizing::{Estimate, estimate};
 
 fn designs() -> Result<BTreeMap<String, Value>, toml::de::Error> {
     toml::from_str(include_str!("../../schemas/designs.toml"))
@@ -33,10 +31,11 @@ pub(crate) fn list() -> Result<String, Box<dyn Error>> {
     Ok(table.render(None))
 }
 
-/// A commented `[keyspaces.NAME]` table for `count` items of `item_size` bytes, or of a typical size.
+/// A commented `[keyspaces.NAME]` table for `count` items of `item_size` bytes, or of a typical size. The memory is
+/// estimated for `release`.
 pub(crate) fn proposal(
     use_case: &str,
-    deployment: &str,
+    (deployment, release): (&str, Release),
     count: u64,
     item_size: Option<u64>,
 ) -> Result<String, Box<dyn Error>> {
@@ -45,20 +44,35 @@ pub(crate) fn proposal(
         let known: Vec<String> = designs.into_keys().collect();
         return Err(format!("there is no use case `{use_case}`; choose one of {}", known.join(", ")).into());
     };
-    let item_size = item_size.or(design["bytes"].as_u64()).unwrap_or(0);
-    let (keys, value_size) =
-        if design["one-key"] == true { (1, item_size.saturating_mul(count)) } else { (count, item_size) };
-    let (bytes, terms) =
-        estimate_memory(&field(design, "key").parse()?, keys, value_size, design["strategy"] != "none");
-    let data = json!({
-        "name": use_case,
-        "design": design,
-        "deployment": string_literal(deployment),
-        "count": count,
-        "entries": keys,
-        "value_size": format_size(if value_size > MAX_EXACT_SIZE { value_size / MIB * MIB } else { value_size }),
-        "memory": format_size_rounded(bytes),
-        "terms": terms,
-    });
-    Ok(environment()?.render_str(include_str!("../../templates/design.toml.j2"), Serde(data))?)
+    let render = |deployment: &str, memory: String| {
+        let data = json!({
+            "name": use_case,
+            "design": design,
+            "deployment": string_literal(deployment),
+            "count": count,
+            "size": item_size.or(design["bytes"].as_u64()).map(size_literal),
+            "memory": memory,
+        });
+        let template = include_str!("../../templates/design.toml.j2");
+        Ok::<_, Box<dyn Error>>(environment()?.render_str(template, Serde(data))?)
+    };
+    let memory = memory(&render("main", String::new())?, release).ok_or("these sizes are too large")?;
+    render(deployment, format!("{memory} for {count} {} on {release}", field(design, "unit")))
+}
+
+fn size_literal(bytes: u64) -> String {
+    if bytes.is_multiple_of(1024) { string_literal(&format_size(bytes)) } else { bytes.to_string() }
+}
+
+/// Estimates a keyspace of the deployment `main`, with default settings.
+fn memory(keyspace: &str, release: Release) -> Option<Estimate> {
+    let topology = if release.engine == Engine::Memcached { "" } else { "topology = \"standalone\"" };
+    let spec = format!(
+        "format = 1\nname = \"design\"\nhosts.a.address = \"127.0.0.1\"\n\
+         [{}.main]\nversion = \"{}\"\nhosts = [\"a\"]\n{topology}\n{keyspace}",
+        release.engine, release.versions
+    );
+    let model = compile_example(&spec, &[]).model?;
+    let sizing = estimate(&model).pop()?;
+    Some([sizing.keyspaces.first()?.total(), sizing.tables].into_iter().sum())
 }

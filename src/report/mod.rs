@@ -24,6 +24,7 @@ pub mod reference;
 pub mod render;
 pub(crate) mod repeats;
 pub mod rules;
+pub(crate) mod sizing;
 pub(crate) mod table;
 pub(crate) mod why;
 

@@ -63,6 +63,38 @@ impl KeyTemplate {
         Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
     }
 
+    /// Whether a key has this form. Applications with their own client may put any character into a parameter, except
+    /// the separators of the template.
+    pub(crate) fn matches(&self, key: &str) -> bool {
+        self.parts_match(&self.0, key)
+    }
+
+    fn parts_match(&self, parts: &[KeyPart], key: &str) -> bool {
+        let is_separator = |c: char| {
+            let has_it = |part: &KeyPart| matches!(part, KeyPart::Text(text) if text.contains(c));
+            c == ':' || !CharClass::Word.accepts(c) && self.0.iter().any(has_it)
+        };
+        match parts {
+            [] => key.is_empty(),
+            [KeyPart::Text(text), rest @ ..] => {
+                key.strip_prefix(text).is_some_and(|key| self.parts_match(rest, key))
+            }
+            [KeyPart::Parameter { is_int, .. }, rest @ ..] => {
+                let fits = |(index, c): &(usize, char)| {
+                    if *is_int { c.is_ascii_digit() || (*index, *c) == (0, '-') } else { !is_separator(*c) }
+                };
+                key.char_indices()
+                    .take_while(fits)
+                    .any(|(index, c)| self.parts_match(rest, &key[index + c.len_utf8()..]))
+            }
+        }
+    }
+
+    /// Whether all its keys are in the same cluster slot.
+    pub(crate) fn has_fixed_hash_tag(&self) -> bool {
+        self.hash_tag().is_some_and(|tag| !tag.contains('<'))
+    }
+
     /// The shortest key that both templates can produce, if there is one.
     pub(crate) fn colliding_key(&self, other: &KeyTemplate) -> Option<String> {
         Self::shortest_common_match(&self.char_classes(), &other.char_classes())

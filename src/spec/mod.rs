@@ -18,6 +18,7 @@ mod scalars;
 mod secret_file;
 pub(crate) mod secrets;
 pub mod shape;
+mod sizes;
 mod templates;
 
 pub(crate) use decode::{Decode, Decoder, NameMap};
@@ -34,6 +35,7 @@ pub(crate) use scalars::is_reserved_variable;
 pub use scalars::{Date, Port, SecretRef, SecretTable};
 pub(crate) use scalars::{UserPassword, literal_secret_error};
 pub(crate) use secrets::literal_secrets;
+pub use sizes::Sizes;
 pub(crate) use templates::{TemplateDir, TemplateFile, read_templates};
 
 use crate::diagnostic::{Diagnostics, SourceId, Sources};

@@ -30,6 +30,7 @@ mod random_specs;
 mod runbook;
 mod secret_leaks;
 mod sentinel_conformance;
+mod sizing;
 mod start_script;
 mod systemd;
 mod tls;

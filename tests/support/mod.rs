@@ -17,6 +17,7 @@ pub(crate) mod files;
 pub(crate) mod fleet;
 pub(crate) mod hosts;
 pub(crate) mod interrupt;
+pub(crate) mod keyspace_data;
 pub(crate) mod launch;
 pub(crate) mod local_fleet;
 pub(crate) mod passwords;

@@ -1,8 +1,9 @@
-//! Detects sampled keys that are large enough to delay other clients.
+//! Detects a key that is large enough to delay other clients.
 
 use super::{MB, rule};
-use crate::analyze::{MeasuredNode, format_bytes};
-use crate::diagnostic::{Diagnostic, pluralize};
+use crate::analyze::MeasuredNode;
+use crate::diagnostic::Diagnostic;
+use crate::servers::value::format_bytes;
 
 rule!("big-keys", group: Tuning, level: Info, category: "keys");
 
@@ -10,14 +11,10 @@ rule!("big-keys", group: Tuning, level: Info, category: "keys");
 const BIG_KEY_BYTES: f64 = MB;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let big = || node.sampled_keys().iter().filter(|key| key.bytes >= BIG_KEY_BYTES);
-    let largest = big().max_by(|a, b| a.bytes.total_cmp(&b.bytes))?;
-    let title = format!(
-        "{} of 1MB or more among {} sampled, up to {} (`{}`): other clients wait while one is read or freed",
-        pluralize(big().count(), "key"),
-        node.sampled_keys().len(),
-        format_bytes(largest.bytes),
-        largest.name
-    );
-    Some(node.diagnostic(RULE, title).help("split them, or read them in parts"))
+    let tallies = node.key_usage.as_ref()?.rows.iter().map(|row| &row.tally.largest);
+    let (name, bytes) =
+        tallies.max_by(|a, b| a.1.total_cmp(&b.1)).filter(|(_, bytes)| *bytes >= BIG_KEY_BYTES)?;
+    let title =
+        format!("`{name}` takes {}: other clients wait while it is read or freed", format_bytes(*bytes));
+    Some(node.diagnostic(RULE, title).help("split it, or read it in parts"))
 }

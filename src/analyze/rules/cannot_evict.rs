@@ -25,20 +25,19 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         .spec_node
         .and_then(|declared| declared.setting("maxmemory-policy"))
         .map(|policy| policy.value.to_string());
-    Some(if let Some(policy) = declared.filter(|policy| policy != node.eviction_policy()) {
-        node.diagnostic_at_setting(RULE, "maxmemory-policy", title)
-            .help(format!("the spec says {policy}: `cachewright drift` shows how to get there"))
-    } else if node.is_cache() {
-        node.diagnostic_at_setting(RULE, "maxmemory-policy", title).suggest(
-            "let this cache evict any key",
-            "maxmemory-policy",
-            "allkeys-lru",
-        )
+    if let Some(policy) = declared.filter(|policy| policy != node.eviction_policy()) {
+        let help = format!("the spec says {policy}: `cachewright drift` shows how to get there");
+        return Some(node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help));
+    }
+    let setting = if node.is_cache() { "maxmemory-policy" } else { "maxmemory" };
+    let diagnostic = node.diagnostic_at_setting(RULE, setting, title).suggest(
+        "raise the limit if the hosts have the memory",
+        "maxmemory",
+        format!("{}mb", ceil_megabytes(HEADROOM * used)),
+    );
+    Some(if node.is_cache() {
+        diagnostic.suggest("or let this cache evict any key", setting, "allkeys-lru")
     } else {
-        node.diagnostic_at_setting(RULE, "maxmemory", title).suggest(
-            "raise the limit if the hosts have the memory",
-            "maxmemory",
-            format!("{}mb", ceil_megabytes(HEADROOM * used)),
-        )
+        diagnostic
     })
 }

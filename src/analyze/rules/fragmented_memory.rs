@@ -1,8 +1,9 @@
 //! Detects a resident set much larger than the data, unless active defragmentation is already on.
 
 use super::{MB, rule};
-use crate::analyze::{MeasuredNode, format_bytes};
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
+use crate::servers::value::format_bytes;
 
 rule!("fragmented-memory", group: Tuning, level: Info, category: "memory");
 

@@ -32,7 +32,8 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     (hottest.idle_time_or_frequency >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {
         let title = format!(
             "`{}` is used far more than other keys: its LFU counter is {}, the median {median}",
-            hottest.name, hottest.idle_time_or_frequency
+            hottest.display_name(),
+            hottest.idle_time_or_frequency
         );
         node.diagnostic(RULE, title).help(help)
     })

@@ -15,6 +15,7 @@ mod evicted_unread;
 mod fragmented_memory;
 mod hot_keys;
 mod keys_without_ttl;
+mod keyspace_mismatch;
 mod no_primary;
 mod no_quorum;
 mod no_replica;
@@ -29,6 +30,8 @@ mod sentinels_apart;
 mod several_primaries;
 mod slow_commands;
 mod still_loading;
+mod undeclared_keys;
+mod unexplained_memory;
 mod unused_memory;
 mod wasted_slabs;
 mod work_dropped;
@@ -66,8 +69,10 @@ macro_rules! rule {
 use rule;
 
 /// A rule's `category` in the JSON report.
-pub(crate) fn category(rule: &Rule) -> Option<&'static str> {
-    inventory::iter::<NodeCheck>().find(|check| check.rule == rule).map(|check| check.category)
+pub(crate) fn category(rule: &Rule) -> &'static str {
+    inventory::iter::<NodeCheck>()
+        .find(|check| check.rule == rule)
+        .map_or("configuration", |check| check.category)
 }
 
 /// Whether a diagnostic fails the run. All others are recommendations.

@@ -3,6 +3,7 @@
 use super::rule;
 use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
+use crate::live::KeyType;
 
 rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
 
@@ -15,15 +16,14 @@ const MAX_COMPACT_PER_OUTGROWN: usize = 20;
 const MAX_LIMIT_TO_DOUBLE: u32 = 512;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let kinds =
-        [("hash", "hashes", "hash-max-ziplist-entries"), ("zset", "sorted sets", "zset-max-ziplist-entries")];
+    let kinds = [
+        (KeyType::Hash, "hashes", "hash-max-ziplist-entries"),
+        (KeyType::Zset, "sorted sets", "zset-max-ziplist-entries"),
+    ];
     kinds.into_iter().find_map(|(kind, plural, old_name)| {
         let sizes = |encodings: [&'static str; 2]| {
-            let matches =
-                move |form: &(String, String)| form.0 == kind && encodings.contains(&form.1.as_str());
-            node.sampled_keys()
-                .iter()
-                .filter(move |key| key.type_and_encoding.as_ref().is_some_and(matches))
+            let keys = node.sampled_keys().iter();
+            keys.filter(move |key| key.key_type == kind && encodings.contains(&key.encoding.as_str()))
                 .map(|key| key.bytes)
         };
         let compact = || sizes(["listpack", "ziplist"]);

@@ -1,8 +1,9 @@
 //! Detects a primary whose peak memory use is far below `maxmemory`.
 
 use super::{MB, ceil_megabytes, rule};
-use crate::analyze::{LiveRole, MeasuredNode, format_bytes};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
+use crate::servers::value::format_bytes;
 
 rule!("unused-memory", group: Tuning, level: Hint, category: "memory");
 

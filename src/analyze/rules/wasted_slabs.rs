@@ -1,8 +1,9 @@
 //! Detects memcached memory that is lost to chunk rounding, or stuck in slab classes that do not need it.
 
 use super::rule;
-use crate::analyze::{MeasuredNode, format_bytes};
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
+use crate::servers::value::format_bytes;
 
 rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
 

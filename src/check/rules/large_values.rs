@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         .iter()
         .filter(|keyspace| keyspace.is_cached() || keyspace.data_type.value == DataType::String)
     {
-        if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > MAX_VALUE_BYTES) {
+        if let Some(size) = keyspace.spec.value_size.as_ref().filter(|size| size.mean() > MAX_VALUE_BYTES) {
             let title = format!("each read of `{}` moves more than 100 KB", keyspace.name.value);
             let help = "cache the parts that are needed separately, or compress the value";
             diagnostics

@@ -17,6 +17,7 @@ mod duplicate_name;
 mod duplicate_sentinel_id;
 mod eager_swap;
 mod emptied_replica;
+mod encoding_limit_too_low;
 mod endless_aof;
 pub(crate) mod endless_failover;
 mod endless_scripts;

@@ -75,7 +75,10 @@ pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: b
     if samples_keys {
         // None of these commands reveals a key's value. `SLOWLOG` is left out because it would.
         rules.push(AclRule::AllKeys);
-        rules.extend(["scan", "ttl", "type"].map(|name| allow_command(name, None)));
+        rules.extend(
+            ["scan", "ttl", "type", if in_cluster { "readonly" } else { "select" }]
+                .map(|name| allow_command(name, None)),
+        );
         rules.extend(["encoding", "freq", "idletime"].map(|sub| allow_command("object", Some(sub))));
         rules.push(allow_command("memory", Some("usage")));
     }

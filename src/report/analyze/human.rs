@@ -3,13 +3,17 @@
 use anstyle::{AnsiColor, Style};
 
 use super::{AnalyzeReport, error_and_advice, missing_measurements};
-use crate::analyze::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, format_bytes, is_problem};
+use crate::analyze::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, is_problem};
 use crate::diagnostic::{Level, pluralize};
 use crate::report::drift::HumanOptions;
 use crate::report::drift::rows::{BOLD, ERROR_STYLE, GREEN, TerminalText};
 use crate::report::messages::list_nodes;
 use crate::report::table::TextTable;
+use crate::servers::value::format_bytes;
 
+/// A nearly empty deployment gets no table of its keys.
+const MIN_BYTES_FOR_TABLE: f64 = 1e6;
+const MIN_KEYS_FOR_TABLE: f64 = 100.0;
 const PLAIN: Style = Style::new();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 
@@ -28,6 +32,14 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
         );
     }
     metrics_table(report, &mut page);
+    for analysis in report.deployments {
+        if let Some(usage) = analysis.usage.as_ref().filter(|usage| {
+            usage.used_memory - usage.overhead >= MIN_BYTES_FOR_TABLE
+                || usage.total_keys >= MIN_KEYS_FOR_TABLE
+        }) {
+            super::usage::write(analysis, usage, &mut page);
+        }
+    }
     let recommendations = write_diagnostics(report, &mut page, false);
     if options.verbose && problems == 0 {
         predictions(report, &mut page);
@@ -137,6 +149,12 @@ fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
     if report.nodes().any(|analysis| has_star(&analysis.metrics)) {
         page.line("* since the server's start: there were fewer than 1,000 reads while measuring");
     }
+    if report
+        .nodes()
+        .any(|analysis| analysis.node.has_rendered_client() && analysis.metrics.hit_rate().is_some())
+    {
+        page.paragraph("", "HITS includes the rendered client's reads of versions; its own `stats` has the application's hit rate", PLAIN);
+    }
 }
 
 fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
@@ -166,7 +184,8 @@ fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
                     "{} → {:.0}% (±{:.0})",
                     format_bytes(estimate.memory_factor * prediction.total_maxmemory),
                     estimate.hit_rate,
-                    estimate.uncertainty
+                    // Wide enough to cover the rounding of the rate.
+                    (estimate.uncertainty + (estimate.hit_rate - estimate.hit_rate.round()).abs()).ceil()
                 )
             };
             prediction.estimates.iter().filter(wanted).map(text).collect::<Vec<_>>().join("    ")

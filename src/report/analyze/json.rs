@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 
 use super::{AnalyzeReport, error_and_advice, missing_measurements, priority_label};
 use crate::analyze::{
-    Analysis, HitRateEstimate, Metrics, NodeAnalysis, Prediction, category, format_bytes, is_problem,
+    Analysis, HitRateEstimate, KeyUsage, Metrics, NodeAnalysis, Prediction, UsageRow, category, is_problem,
 };
+use crate::servers::value::format_bytes;
 
 pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
     let deployments: Value = report.deployments.iter().map(|analysis| deployment(report, analysis)).collect();
@@ -19,6 +20,7 @@ fn deployment(report: &AnalyzeReport<'_>, analysis: &Analysis<'_>) -> Value {
         Some(Err(reason)) => json!({ "cannotTell": reason }),
         None => Value::Null,
     };
+    value["keys"] = analysis.usage.as_ref().map(|usage| key_usage(analysis, usage)).into();
     value["nodes"] = analysis.nodes.iter().map(|analysis| node(report, analysis)).collect();
     value
 }
@@ -103,6 +105,30 @@ fn metrics(metrics: &Metrics) -> Value {
             "blocked": number(metrics.blocked_clients),
             "maxClients": number(metrics.max_clients),
         },
+    })
+}
+
+fn key_usage(analysis: &Analysis<'_>, usage: &KeyUsage<'_>) -> Value {
+    let pattern = |row: &UsageRow<'_>| {
+        let declared = analysis.declared_bytes(row);
+        json!({
+            "pattern": row.pattern,
+            "database": row.database,
+            "keyspace": row.keyspace.map(|keyspace| &keyspace.name.value),
+            "types": row.tally.types.keys().map(ToString::to_string).collect::<Value>(),
+            "keys": number(row.tally.keys.round()),
+            "expiringKeys": number(row.tally.expiring.round()),
+            "bytes": number(row.tally.bytes.round()),
+            "declaredBytes": declared.map(|bytes| [bytes.low, bytes.high].map(|bytes| number(bytes.round()))),
+        })
+    };
+    json!({
+        "complete": usage.is_complete,
+        "read": number(usage.counted_keys),
+        "total": number(usage.total_keys),
+        "serverBytes": number(usage.overhead.round()),
+        "unexplainedBytes": number(usage.unexplained().round()),
+        "patterns": usage.rows.iter().map(pattern).collect::<Value>(),
     })
 }
 

@@ -63,7 +63,9 @@ pub(crate) use sentinel::to_sentinel_lines;
 pub use sentinel::{HostnamePolicy, check_sentinel_rewrite, validate_sentinel};
 pub(crate) use spec_value::{ShapeError, args_to_spec_string, takes_list};
 pub use spec_value::{SpecValue, to_conf_lines};
-pub(crate) use units::{format_size, format_size_rounded, normalize_size, parse_duration, parse_size};
+pub(crate) use units::{
+    format_bytes, format_size, format_size_rounded, normalize_size, parse_duration, parse_size,
+};
 pub use unknown::{UnknownDirectiveOutcome, unknown_directive_outcome};
 pub use validate::{Validation, Verdict, validate_directive};
 pub use value::Value;

@@ -34,6 +34,16 @@ pub(crate) fn format_size_rounded(bytes: u64) -> String {
     format!("{}.{}{name}", tenths / 10, tenths % 10)
 }
 
+/// Formats a measured or estimated byte count: `3.2GB`, `4GB`.
+pub(crate) fn format_bytes(bytes: f64) -> String {
+    let units =
+        [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)].map(|(name, power)| (name, 2_f64.powi(power)));
+    match units.into_iter().find(|(_, unit)| bytes >= *unit) {
+        Some((name, unit)) => format!("{}{name}", (10.0 * bytes / unit).round() / 10.0),
+        None => format!("{}B", bytes.round()),
+    }
+}
+
 /// Converts common size notations to the servers' syntax: `4 GB`, `4GiB` and `4G` all become `4gb`, because users
 /// rarely mean powers of 1000.
 pub(crate) fn normalize_size(text: &str) -> Option<String> {

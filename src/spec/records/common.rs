@@ -159,6 +159,21 @@ record! {
         /// modules: unknown settings are then accepted. For memcached: the parts of special builds, such as the
         /// proxy.
         modules: optional LoadedModules,
+        /// For estimates of memory. If absent, they cover both kinds of jemalloc on hosts.
+        allocator: optional Allocator,
+    }
+}
+
+choice! {
+    /// The memory allocator of Redis or Valkey.
+    "an allocator"
+    pub enum Allocator {
+        /// The bundled one, as in the official images and in builds from source.
+        Jemalloc = "jemalloc",
+        /// That of the system, as in the packages of Debian and Ubuntu. Small keys take up to 28% more.
+        SystemJemalloc = "system-jemalloc",
+        /// glibc's: `MALLOC=libc`.
+        Libc = "libc",
     }
 }
 

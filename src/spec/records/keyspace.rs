@@ -2,11 +2,10 @@
 
 use crate::diagnostic::Spanned;
 use crate::servers::value::parse_duration;
-use crate::spec::KeyTemplate;
 use crate::spec::decode::{Decode, Decoder, choice, record, report_invalid, report_wrong_type};
 use crate::spec::raw::{RawNode, RawValue};
-use crate::spec::scalars::ByteSize;
 use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
+use crate::spec::{KeyTemplate, Sizes};
 
 record! {
     /// Keys of one form and purpose.
@@ -27,8 +26,20 @@ record! {
         /// The expected number of keys.
         #[validate(range(min = 1, max = 1_000_000_000_000_i64, message = "1 to a trillion keys"))]
         entries: optional i64,
-        /// The typical size of one key's value, with all its elements.
-        value_size: optional ByteSize,
+        /// The size of one key's value. For a collection, `elements` and `element-size` give a closer estimate.
+        value_size: optional Sizes,
+        /// The number of fields, items, members or stream entries in one key; for a HyperLogLog, of distinct values.
+        elements: optional Sizes,
+        /// The size of each item or member, or of a field's value. A list gives the fields of a hash or a stream entry.
+        element_size: optional Sizes,
+        /// The length of the field names of a hash or a stream.
+        field_size: optional Sizes,
+        /// The length of a whole key.
+        key_size: optional Sizes,
+        /// Whether the values or elements are whole numbers (false if absent). Their size is their number of digits.
+        numeric: optional bool,
+        /// The scores of a sorted set.
+        scores: optional Scores,
         /// Whether the application changes single fields of a value (false if absent).
         partial_updates: optional bool,
         /// Keyspaces whose keys it shares a command, a transaction or a script with.
@@ -62,6 +73,28 @@ choice! {
         Geo = "geo",
         /// A document of the JSON module.
         Json = "json",
+    }
+}
+
+impl DataType {
+    /// Whether `elements` applies to it.
+    pub(crate) fn has_elements(self) -> bool {
+        !matches!(self, DataType::String | DataType::Bitmap | DataType::Json)
+    }
+}
+
+choice! {
+    /// The scores of a sorted set, which take 5 to 22 bytes in a small one.
+    "a kind of score"
+    pub enum Scores {
+        /// Whole numbers up to a few million.
+        Integers = "integers",
+        /// Unix times in seconds.
+        Seconds = "seconds",
+        /// Unix times in milliseconds, or other large whole numbers.
+        Milliseconds = "milliseconds",
+        /// Numbers with a fraction.
+        Floats = "floats",
     }
 }
 

@@ -17,15 +17,15 @@ mod service;
 pub(crate) use artifact::{ArtifactEngine, ArtifactScope, ArtifactSpec};
 pub(crate) use baseline::{AcceptSpec, BaselineSpec};
 pub(crate) use common::{
-    AuthClients, ConfigEntry, ConfigTable, Disk, HugePages, Lint, LintLevel, LoadedModules, ObserverSpec,
-    Purpose, Survives,
+    Allocator, AuthClients, ConfigEntry, ConfigTable, Disk, HugePages, Lint, LintLevel, LoadedModules,
+    ObserverSpec, Purpose, Survives,
 };
 pub use common::{BuildSpec, CredentialsSpec, HostSpec, LintSpec, NodeSpec, ProfileSpec, TlsSpec};
 pub use deployment::{MonitorSpec, PinSpec, RedisSpec, UserSpec};
 pub(crate) use deployment::{PinRole, Replicas, TopologyKind};
 pub(crate) use facts::FactsSpec;
 pub(crate) use integrations::McpSpec;
-pub(crate) use keyspace::{DataType, KeyspaceSpec, Strategy};
+pub(crate) use keyspace::{DataType, KeyspaceSpec, Scores, Strategy};
 pub use memcached::MemcachedSpec;
 pub use platform::{ContainerSpec, ManagedSpec, Platform};
 pub use root::Spec;

@@ -1,6 +1,7 @@
 //! Tests `analyze` on real servers that are driven into each state, and the graph, monitoring and MCP integrations.
 
 mod integrations;
+mod keys;
 mod lints;
 mod metrics;
 mod problems;
@@ -56,12 +57,13 @@ fn assert_fires(instance: &RunningServer, rule: &str, text: &str) -> i32 {
     assert_fires_with(&[&url_arg(instance)], rule, text)
 }
 
-/// Waits until no rule fires.
+/// Waits until no rule of `analyze` fires. Those of `check` may.
 #[track_caller]
 fn assert_healthy(instance: &RunningServer) {
+    let is_measured = |finding: &Value| finding["category"] != "configuration";
     let healthy = || {
         Some(analyze(&[&url_arg(instance)]))
-            .filter(|(code, result)| *code == 0 && findings(result).count() == 0)
+            .filter(|(code, result)| *code == 0 && !findings(result).any(is_measured))
     };
     assert!(wait::try_until(wait::TIMEOUT, healthy).is_some(), "{:#}", analyze(&[&url_arg(instance)]).1);
 }

@@ -112,6 +112,9 @@ fn memory_is_unused_after_a_week() {
         last_reading: last,
         now: time::OffsetDateTime::UNIX_EPOCH,
         samples: Ok(Vec::new()),
+        keyspaces: Vec::new(),
+        key_usage: None,
+        config_findings: Vec::new(),
         hot_keys: Ok(Vec::new()),
     }];
     let today = Date { year: 2026, month: 1, day: 1 };

@@ -1,0 +1,179 @@
+//! Groups key names into patterns such as `user:*:profile`, in bounded memory.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use super::usage::Tally;
+
+const SEPARATORS: [char; 9] = [':', '/', '|', '=', '@', ',', '#', '{', '}'];
+const WORD_SEPARATORS: [char; 3] = ['_', '-', '.'];
+/// With more different words at one position, the rare ones are parameters.
+const MAX_BRANCHES: usize = 48;
+/// A word that was seen this often by then is fixed text.
+const MIN_FIXED_COUNT: u64 = 8;
+/// Later parts of a key are not told apart.
+const MAX_DEPTH: usize = 10;
+/// Bounds the memory, whatever the names are.
+const MAX_NODES: usize = 20_000;
+
+/// A tree with a level for each part of a key.
+#[derive(Debug, Default)]
+pub(super) struct Patterns {
+    root: Node,
+    nodes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Node {
+    /// The keys that end here.
+    tally: Tally,
+    /// The number of keys that end here or below.
+    count: u64,
+    /// By the next part, with its separator.
+    children: BTreeMap<String, Node>,
+    /// Whether a part that is not among `children` is a parameter.
+    is_closed: bool,
+}
+
+impl Patterns {
+    /// The tally of the pattern that a key belongs to.
+    pub(super) fn tally_for(&mut self, key: &str) -> &mut Tally {
+        let (mut node, mut part) = (&mut self.root, String::new());
+        for (depth, text) in key.split_inclusive(SEPARATORS).take(MAX_DEPTH).enumerate() {
+            let (word, separator) = split_separator(text);
+            part.clear();
+            match fixed_prefix(word) {
+                _ if depth + 1 == MAX_DEPTH => part.push('*'),
+                Some(prefix) => part.extend([prefix, "*", separator]),
+                None => part.push_str(text),
+            }
+            if !node.children.contains_key(&part) {
+                if node.children.len() >= MAX_BRANCHES && !node.is_closed {
+                    node.close();
+                }
+                if node.is_closed || self.nodes >= MAX_NODES {
+                    part = format!("*{separator}");
+                }
+                if let Entry::Vacant(entry) = node.children.entry(part.clone()) {
+                    entry.insert(Node::default());
+                    self.nodes += 1;
+                }
+            }
+            node = node.children.get_mut(&part).expect("it was just inserted");
+            node.count += 1;
+            if self.nodes >= 2 * MAX_NODES {
+                break;
+            }
+        }
+        &mut node.tally
+    }
+
+    pub(super) fn all(&self) -> Vec<(String, &Tally)> {
+        let (mut all, mut stack) = (Vec::new(), vec![(String::new(), &self.root)]);
+        while let Some((pattern, node)) = stack.pop() {
+            stack.extend(node.children.iter().map(|(part, child)| (format!("{pattern}{part}"), child)));
+            all.extend((node.tally.keys > 0.0).then_some((pattern, &node.tally)));
+        }
+        all
+    }
+}
+
+impl Node {
+    /// Replaces the rare parts with a parameter.
+    fn close(&mut self) {
+        self.is_closed = true;
+        for (part, child) in std::mem::take(&mut self.children) {
+            let is_fixed = child.count >= MIN_FIXED_COUNT;
+            let part = if is_fixed { part } else { format!("*{}", split_separator(&part).1) };
+            self.children.entry(part).or_default().merge(child);
+        }
+    }
+
+    fn merge(&mut self, other: Node) {
+        self.tally.merge(&other.tally);
+        self.count += other.count;
+        self.is_closed |= other.is_closed;
+        for (part, child) in other.children {
+            self.children.entry(part).or_default().merge(child);
+        }
+    }
+}
+
+fn split_separator(part: &str) -> (&str, &str) {
+    part.split_at(part.strip_suffix(SEPARATORS).unwrap_or(part).len())
+}
+
+/// The text before the first word that looks like an ID, if there is such a word.
+fn fixed_prefix(part: &str) -> Option<&str> {
+    let is_id = |word: &str| {
+        // Short words with a number are names: `v2`, `s3`, `utf8`, `i18n`.
+        let is_name = word.len() <= 4
+            && word.starts_with(char::is_alphabetic)
+            && word.bytes().filter(u8::is_ascii_digit).count() <= 1
+            || word == "i18n";
+        let is_hex = word.len() >= 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+        word.contains(|c: char| c.is_ascii_digit()) && !is_name
+            || is_hex
+            || word.len() > 20
+            || !word.is_ascii()
+    };
+    let mut start = 0;
+    for word in part.split(WORD_SEPARATORS) {
+        if is_id(word) {
+            return Some(&part[..start]);
+        }
+        start += word.len() + 1;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn patterns(keys: impl IntoIterator<Item = String>) -> Vec<(String, f64)> {
+        let mut patterns = Patterns::default();
+        for key in keys {
+            patterns.tally_for(&key).keys += 1.0;
+        }
+        let mut all: Vec<_> = patterns.all().into_iter().map(|(name, tally)| (name, tally.keys)).collect();
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        all
+    }
+
+    #[test]
+    fn ids_become_parameters() {
+        for (key, pattern) in [
+            ("user:42:profile", "user:*:profile"),
+            ("celery-task-meta-7c9e6679-7425-40de-944b-e07fc1f90ae7", "celery-task-meta-*"),
+            (":1:django.contrib.sessions.cache0b1x9zq", ":*:django.contrib.sessions.*"),
+            ("api:v2:{17}:cart", "api:v2:{*}:cart"),
+            ("queue:default", "queue:default"),
+            ("", ""),
+        ] {
+            assert_eq!(patterns([key.to_owned()]), [(pattern.to_owned(), 1.0)]);
+        }
+    }
+
+    #[test]
+    fn many_rare_words_become_a_parameter() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let keys = (0..1000).flat_map(|_| {
+            let name: String = (0..7).map(|_| random.lowercase()).collect();
+            [format!("user:{name}:cart"), "user:top:list".to_owned()]
+        });
+        assert_eq!(
+            patterns(keys),
+            [("user:*:cart".to_owned(), 1000.0), ("user:top:list".to_owned(), 1000.0)]
+        );
+    }
+
+    #[test]
+    fn the_tree_stays_small() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let keys = (0..60_000).map(|_| (0..8).flat_map(|_| [random.lowercase(), ':']).collect());
+        let all = patterns(keys);
+        assert!(all.len() < MAX_NODES, "{}", all.len());
+        assert_eq!(all.iter().map(|(_, keys)| keys).sum::<f64>().to_string(), "60000");
+    }
+}

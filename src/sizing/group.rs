@@ -1,0 +1,126 @@
+//! Keys with a fully known shape, and a sample of them.
+
+use std::ops::RangeInclusive;
+
+use crate::spec::{DataType, Scores, Sizes};
+
+/// The number of elements to simulate for a group. It takes about a millisecond, and the error is below 1%.
+const SAMPLED_ELEMENTS: u64 = 1 << 15;
+const SAMPLED_KEYS: RangeInclusive<u64> = 128..=2048;
+/// Each key gets at least this many, so that the largest element of a compact collection is realistic.
+const MIN_ELEMENTS_PER_KEY: u64 = 512;
+/// Longer numbers do not fit into 64 bits, and are stored as text.
+const MAX_DIGITS: u64 = 18;
+
+/// Keys of one form. Sizes are in bytes.
+#[derive(Debug, Clone)]
+pub(super) struct KeyGroup {
+    pub(super) count: u64,
+    pub(super) data_type: DataType,
+    pub(super) key_size: Sizes,
+    pub(super) has_ttl: bool,
+    pub(super) elements: Sizes,
+    /// For a string or a bitmap, its size.
+    pub(super) element_size: Sizes,
+    pub(super) field_size: Sizes,
+    pub(super) is_numeric: bool,
+    pub(super) scores: Scores,
+    /// The size of the value that the rendered client adds to a hash.
+    pub(super) header_size: Option<u64>,
+}
+
+/// A string, or an element of a collection.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Element {
+    pub(super) length: u64,
+    /// Set if it is a whole number.
+    pub(super) number: Option<u64>,
+    /// The length of its name, in a hash or a stream.
+    pub(super) field_length: u64,
+}
+
+/// One key of a sample.
+pub(super) struct Key {
+    /// Its position in the sample.
+    pub(super) index: u64,
+    pub(super) name_length: u64,
+    /// The number of elements. In a stream, each field of an entry counts.
+    pub(super) count: u64,
+    /// The first elements; at least one. The others are like them.
+    pub(super) elements: Vec<Element>,
+}
+
+impl Key {
+    /// The sum of `function` over all elements.
+    pub(super) fn sum(&self, function: impl Fn(&Element) -> f64) -> f64 {
+        self.elements.iter().map(function).sum::<f64>() * self.count as f64 / self.elements.len() as f64
+    }
+}
+
+impl KeyGroup {
+    pub(super) fn strings(count: u64, key_size: Sizes, value_size: Sizes, has_ttl: bool) -> Self {
+        KeyGroup {
+            count,
+            data_type: DataType::String,
+            key_size,
+            has_ttl,
+            elements: 1.into(),
+            element_size: value_size,
+            field_size: 0.into(),
+            is_numeric: false,
+            scores: Scores::Integers,
+            header_size: None,
+        }
+    }
+
+    /// The number of fields in each entry of a stream; 1 for other types.
+    pub(super) fn fields_per_entry(&self) -> u64 {
+        if self.data_type == DataType::Stream { self.element_size.ranges().len() as u64 } else { 1 }
+    }
+
+    /// Keys that are spread evenly over the declared sizes. They are the same in every run.
+    pub(super) fn sample(&self) -> impl ExactSizeIterator<Item = Key> {
+        let keys = (SAMPLED_ELEMENTS / self.elements.mean().max(1))
+            .clamp(*SAMPLED_KEYS.start(), *SAMPLED_KEYS.end());
+        let sizes = [&self.key_size, &self.elements, &self.element_size, &self.field_size];
+        let is_fixed = |sizes: &&Sizes| matches!(sizes.ranges(), [only] if only.start() == only.end());
+        let are_alike =
+            sizes.iter().all(is_fixed) && !self.is_numeric && self.data_type != DataType::Hyperloglog;
+        let keys = if are_alike { 1 } else { keys };
+        let mut random = fastrand::Rng::with_seed(1);
+        (0..keys as usize).map(move |index| {
+            let quantile = (index as f64 + 0.5) / keys as f64;
+            let count = at_quantile(&self.elements, quantile).max(1) * self.fields_per_entry();
+            let name_length = at_quantile(&self.key_size, random.f64());
+            let sizes = self.element_size.ranges();
+            // Elements take the listed sizes in turn, so each key has its share of each.
+            let first = if self.data_type == DataType::Stream { 0 } else { index % sizes.len() };
+            let sampled = count.min(MIN_ELEMENTS_PER_KEY.next_multiple_of(sizes.len() as u64)) as usize;
+            let element = |size: &RangeInclusive<u64>| {
+                let length = if count == 1 && self.data_type == DataType::String {
+                    at_quantile(&self.element_size, quantile)
+                } else {
+                    random.u64(size.clone())
+                };
+                let number = (self.is_numeric && (1..=MAX_DIGITS).contains(&length))
+                    .then(|| random.u64(10_u64.pow(length as u32 - 1)..10_u64.pow(length as u32)));
+                Element { length, number, field_length: at_quantile(&self.field_size, random.f64()) }
+            };
+            let mut elements: Vec<_> = sizes.iter().cycle().skip(first).take(sampled).map(element).collect();
+            elements.extend(self.header_size.map(|length| Element { length, number: None, field_length: 1 }));
+            Key {
+                index: index as u64,
+                name_length,
+                count: count + u64::from(self.header_size.is_some()),
+                elements,
+            }
+        })
+    }
+}
+
+/// The number at `quantile`, from 0 to below 1, in the order of the ranges.
+fn at_quantile(sizes: &Sizes, quantile: f64) -> u64 {
+    let position = quantile * sizes.ranges().len() as f64;
+    let range = &sizes.ranges()[position as usize];
+    range.start() + (position.fract() * (range.end() - range.start() + 1) as f64) as u64
+}

@@ -1,0 +1,91 @@
+//! The compact encodings: listpack.c, ziplist.c and intset.c.
+
+use super::group::{Element, Key};
+use super::layout::Packing;
+
+impl Packing {
+    /// The header and the end marker.
+    pub(super) fn overhead(self) -> u64 {
+        if self == Packing::Ziplist { 11 } else { 7 }
+    }
+
+    pub(super) fn element(self, element: &Element) -> u64 {
+        element.number.map_or_else(|| self.text(element.length), |number| self.number(number))
+    }
+
+    pub(super) fn text(self, length: u64) -> u64 {
+        let (header, back_link) = match (self, length) {
+            (_, ..64) => (1, 1),
+            (Packing::Listpack, ..126) | (Packing::Ziplist, ..251) => (2, 1),
+            (Packing::Listpack, ..4096) => (2, 2),
+            (Packing::Listpack, _) => (5, 3),
+            (Packing::Ziplist, ..16_384) => (2, 5),
+            (Packing::Ziplist, _) => (5, 5),
+        };
+        header + length + back_link
+    }
+
+    pub(super) fn number(self, number: u64) -> u64 {
+        match (self, number) {
+            (Packing::Listpack, ..128) | (Packing::Ziplist, ..13) => 2,
+            (Packing::Listpack, ..4096) | (Packing::Ziplist, ..128) => 3,
+            (_, ..0x8000) => 4,
+            (_, ..0x80_0000) => 5,
+            (_, ..0x8000_0000) => 6,
+            _ => 10,
+        }
+    }
+}
+
+/// The size of a set of numbers. The largest one decides the width of all.
+pub(super) fn intset(key: &Key) -> u64 {
+    let width = match key.elements.iter().filter_map(|element| element.number).max() {
+        Some(..0x8000) => 2,
+        Some(..0x8000_0000) => 4,
+        _ => 8,
+    };
+    8 + key.count * width
+}
+
+/// A list or a stream, split into nodes.
+pub(super) struct Nodes {
+    /// The number of nodes before the last one.
+    pub(super) full_count: f64,
+    /// What they cost together.
+    pub(super) full_bytes: f64,
+    /// The size of the last node.
+    pub(super) last_size: u64,
+}
+
+impl Nodes {
+    /// Appends `count` entries to nodes of `empty_size`. `entries` are repeated as needed. Each has its encoded size,
+    /// and the size that the server expects before it encodes it. `fits` gets the expected size of the node and its
+    /// number of entries.
+    pub(super) fn fill(
+        count: u64,
+        entries: &[(u64, u64)],
+        empty_size: u64,
+        fits: impl Fn(u64, u64) -> bool,
+        cost: impl Fn(u64) -> f64,
+    ) -> Nodes {
+        let mut nodes = Nodes { full_count: 0.0, full_bytes: 0.0, last_size: empty_size };
+        let (mut in_node, mut sizes) = (0, 0);
+        for (index, (size, expected)) in (0..count).zip(entries.iter().cycle()) {
+            if in_node > 0 && !fits(nodes.last_size + expected, in_node + 1) {
+                nodes.full_count += 1.0;
+                nodes.full_bytes += cost(nodes.last_size);
+                (nodes.last_size, in_node) = (empty_size, 0);
+                // The remaining nodes are like those so far.
+                if index >= entries.len() as u64 {
+                    let per_node = index as f64 / nodes.full_count;
+                    let full_count = ((count - 1) as f64 / per_node).floor();
+                    let rest = (count as f64 - full_count * per_node) * sizes as f64 / index as f64;
+                    let full_bytes = nodes.full_bytes * full_count / nodes.full_count;
+                    return Nodes { full_count, full_bytes, last_size: empty_size + rest as u64 };
+                }
+            }
+            (nodes.last_size, in_node, sizes) = (nodes.last_size + size, in_node + 1, sizes + size);
+        }
+        nodes
+    }
+}

@@ -1,0 +1,97 @@
+//! The hash tables of the servers (dict.c, hashtable.c).
+
+use serde::Deserialize;
+
+use crate::spec::Allocator;
+
+const ENTRY_BYTES: u64 = 24;
+const LINK_BYTES: u64 = 16;
+const BUCKET_BYTES: u64 = 64;
+const KEYS_PER_BUCKET: u64 = 7;
+/// The share of buckets that are in use in a table with one key per bucket: 1 − 1/e.
+const USED_WHEN_FULL: f64 = 0.632;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Table {
+    /// An array of pointers, and an entry for each key.
+    Entries,
+    /// An array of pointers to keys. Only keys that collide need a link.
+    Keys,
+    /// Buckets of seven keys, with child buckets for more.
+    Buckets,
+}
+
+impl Table {
+    /// The bytes of a table that has finished rehashing, without its header and its keys.
+    pub(super) fn bytes(self, keys: u64, allocator: Allocator) -> f64 {
+        if keys == 0 { 0.0 } else { self.bytes_with(self.buckets(keys), keys as f64, allocator) }
+    }
+
+    /// The same for a table that was filled one key at a time, from a size for `initial_keys`. Only commands rehash the
+    /// table of a value, by `steps` buckets each, so it may still have the array from before it last grew.
+    pub(super) fn bytes_after_growth(
+        self,
+        keys: u64,
+        initial_keys: u64,
+        steps: f64,
+        allocator: Allocator,
+    ) -> f64 {
+        let buckets = self.buckets(keys);
+        let old = buckets / 2;
+        let (old_keys, old_in_use) = match self {
+            Table::Buckets => ((old * KEYS_PER_BUCKET) as f64, old as f64),
+            _ => (old as f64, old as f64 * USED_WHEN_FULL),
+        };
+        let moved = (keys as f64 - old_keys - 1.0) * steps / old_in_use;
+        if buckets <= self.buckets(initial_keys) || moved >= 1.0 {
+            return self.bytes(keys, allocator);
+        }
+        let left = 1.0 - moved;
+        let array = self.array(old, allocator);
+        let old_table = array + left * (self.bytes_with(old, old_keys, allocator) - array);
+        old_table + self.bytes_with(buckets, keys as f64 - left * old_keys, allocator)
+    }
+
+    fn buckets(self, keys: u64) -> u64 {
+        match self {
+            Table::Buckets => keys.div_ceil(KEYS_PER_BUCKET).next_power_of_two(),
+            _ => keys.next_power_of_two().max(4),
+        }
+    }
+
+    fn array(self, buckets: u64, allocator: Allocator) -> f64 {
+        allocator.cost(buckets * if self == Table::Buckets { BUCKET_BYTES } else { 8 })
+    }
+
+    fn bytes_with(self, buckets: u64, keys: f64, allocator: Allocator) -> f64 {
+        let count = buckets as f64;
+        let children = |keys: u64| keys.saturating_sub(KEYS_PER_BUCKET).div_ceil(KEYS_PER_BUCKET - 1) as f64;
+        let extra = match self {
+            Table::Entries => keys * allocator.cost(ENTRY_BYTES),
+            Table::Keys => {
+                let in_use = -count * (keys * (-1.0 / count).ln_1p()).exp_m1();
+                (keys - in_use) * allocator.cost(LINK_BYTES)
+            }
+            Table::Buckets if buckets == 1 => 0.0,
+            Table::Buckets => count * poisson_mean(keys / count, children) * allocator.cost(BUCKET_BYTES),
+        };
+        self.array(buckets, allocator) + extra
+    }
+}
+
+/// The mean of `function` over the number of keys in a bucket or slot, if there are `mean` keys for each.
+pub(super) fn poisson_mean(mean: f64, function: impl Fn(u64) -> f64) -> f64 {
+    // Above this, the first probability underflows. Use the quartiles.
+    if mean > 700.0 {
+        let spread = 0.675 * mean.sqrt();
+        return f64::midpoint(function((mean - spread) as u64), function((mean + spread) as u64));
+    }
+    let mut probability = (-mean).exp();
+    let terms = (0..=(mean + 5.0 * mean.sqrt() + 5.0) as u64).map(|count| {
+        let term = probability * function(count);
+        probability *= mean / (count + 1) as f64;
+        term
+    });
+    terms.sum()
+}

@@ -1,0 +1,152 @@
+//! What fills the memory: samples, `--full`, and the keyspaces that `import` proposes.
+
+use serde_json::Value;
+
+use super::{analyze, assert_fires, assert_fires_with, findings, run, run_repeatedly, spec_for, url_arg};
+use crate::support::cli::run_in;
+use crate::support::fleet::{cluster_nodes, replicated, wait_for_replica};
+use crate::support::running_server::RunningServer;
+use crate::support::servers::{Engine, Servers, in_parallel};
+use crate::support::wait;
+
+const KEYSPACES: &str = "[keyspaces.session]\ndeployment = \"pages\"\nkey = \"session:{id:int}\"\nstrategy = \"none\"\n\
+    ttl = \"1h\"\nentries = 60_000\nvalue-size = 100\n";
+
+fn pattern<'r>(result: &'r Value, name: &str) -> &'r Value {
+    let mut rows = result["keys"]["patterns"].as_array().unwrap().iter();
+    rows.find(|row| row["pattern"] == name).unwrap_or_else(|| panic!("no {name}: {result:#}"))
+}
+
+fn issue<'r>(result: &'r Value, rule: &str) -> &'r str {
+    findings(result)
+        .find(|finding| finding["rule"] == rule)
+        .map_or("", |finding| finding["issue"].as_str().unwrap())
+}
+
+fn run_script(node: &RunningServer, times: u32, call: &str) {
+    node.command(&["EVAL", &format!("for i = 1, {times} do redis.call({call}) end"), "0"]);
+    // Redis 6.0 counts the time since the script's start for each of its commands.
+    run(node, "CONFIG RESETSTAT");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_big_list_undeclared_keys_and_missing_ttls_are_reported() {
+    in_parallel(
+        Servers::get_each(&[(Engine::Redis, "6.0"), (Engine::Redis, "8.8"), (Engine::Valkey, "9.1")]),
+        |server| {
+            let node = server.launch().start();
+            let (_dir, spec) = spec_for(&node, KEYSPACES);
+            run_script(&node, 60_000, "'SET', 'session:' .. i, string.rep('x', 100), 'EX', 3600");
+            let healthy = analyze(&[&spec]).1;
+            assert_eq!(findings(&healthy).count(), 0, "{healthy:#}");
+            let row = pattern(&healthy, "session:*");
+            assert!(
+                (0.75..1.3)
+                    .contains(&(row["bytes"].as_f64().unwrap() / row["declaredBytes"][0].as_f64().unwrap())),
+                "{row}"
+            );
+
+            run_script(&node, 3000, "'PERSIST', 'session:' .. i");
+            run_script(&node, 5000, "'SET', 'debug:' .. i, string.rep('x', 1000)");
+            run_script(&node, 40_000, "'RPUSH', 'jobs', string.rep('x', 1000)");
+            let sampled = analyze(&[&spec]).1;
+            assert!(issue(&sampled, "undeclared-keys").contains("`debug:*`"), "{sampled:#}");
+            assert!(
+                issue(&sampled, "keyspace-mismatch").contains("keys of `session` have no TTL"),
+                "{sampled:#}"
+            );
+            // One sample in six has the list.
+            let gap = issue(&sampled, "unexplained-memory");
+            assert_eq!(gap.is_empty(), issue(&sampled, "big-keys").contains("`jobs`"), "{sampled:#}");
+            if !gap.is_empty() && node.info_field("db0_distrib_strings_sizes").is_some() {
+                assert!(gap.ends_with("1 list with 32K elements or more"), "{gap}");
+            }
+
+            let full = analyze(&[&spec, "--full", "--rate=0"]).1;
+            assert_eq!(issue(&full, "keyspace-mismatch"), "3000 keys of `session` have no TTL");
+            assert!(
+                issue(&full, "big-keys").contains("`jobs`") && issue(&full, "unexplained-memory").is_empty(),
+                "{full:#}"
+            );
+            assert_eq!(pattern(&full, "debug:*")["keys"], 5000);
+            assert!(full["keys"]["unexplainedBytes"].as_f64().unwrap().abs() < 8e6, "{full:#}");
+        },
+    );
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_full_scan_reads_all_databases_of_a_replica_at_its_rate() {
+    let set = replicated(Servers::get(Engine::Redis, "7.0"), 1, &[]);
+    let (primary, replica) = (&set.primary, &set.replicas[0]);
+    run_repeatedly(primary, 1000, "SET page:# x");
+    primary.command(&["EVAL", "redis.call('SELECT', 3); redis.call('HSET', 'queue', 'a', 1)", "0"]);
+    wait::until("the replica has the keys", || replica.info_field("db3").is_some());
+    let start = std::time::Instant::now();
+    let result = analyze(&[&url_arg(primary), &url_arg(replica), "--full", "--rate=1000"]).1;
+    assert!(start.elapsed().as_millis() >= 900);
+    assert_eq!((&pattern(&result, "queue")["database"], &result["keys"]["read"]), (&3.into(), &1001.into()));
+    assert!(!primary.command_text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
+    // Its own commands are not hits.
+    assert!(analyze(&[&url_arg(replica)]).1["metrics"]["hitRate"].is_null());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_replica_of_a_cluster_answers_for_its_primary() {
+    let nodes = cluster_nodes(Servers::get(Engine::Valkey, "9"), 2, &["repl-diskless-sync-delay 0"]);
+    let (primary, replica) = (&nodes[0], &nodes[1]);
+    run(primary, "CLUSTER ADDSLOTSRANGE 0 16383");
+    let bus = primary.command_text(&["CLUSTER", "NODES"]).split(['@', ' ', ',']).nth(2).unwrap().to_owned();
+    run(replica, &format!("CLUSTER MEET 127.0.0.1 {} {bus}", primary.port()));
+    let id = primary.command_text(&["CLUSTER", "MYID"]);
+    wait::until("it replicates", || replica.try_command(&["CLUSTER", "REPLICATE", &id]).is_ok());
+    wait_for_replica(replica);
+    wait::until("it takes writes", || primary.try_command(&["SET", "page:0", "x"]).is_ok());
+    run_repeatedly(primary, 200, "SET page:# x");
+    wait::until("the replica has the keys", || replica.command(&["DBSIZE"]) == redis::Value::Int(200));
+    let result = analyze(&[&url_arg(primary), &url_arg(replica), "--full"]).1;
+    assert_eq!(pattern(&result, "page:*")["keys"], 200);
+    assert!(!primary.command_text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn imported_keyspaces_describe_the_keys() {
+    let node = Servers::get(Engine::Redis, "7.0").launch().start();
+    run_repeatedly(&node, 300, "SET session:# x EX 1800");
+    run_repeatedly(&node, 200, "HSET user:{#}:cart item 1");
+    run_repeatedly(&node, 100, "SET # x");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("shop.toml").display().to_string();
+    assert_eq!(run_in(dir.path(), &["import", &url_arg(&node), "--keyspaces", "-o", &path]).code, Some(0));
+    let spec = std::fs::read_to_string(&path).unwrap();
+    insta::assert_snapshot!("keyspaces", spec[spec.find("# About").unwrap()..]);
+    let result = analyze(&[&path]).1;
+    assert_eq!(pattern(&result, "user:{*}:cart")["keyspace"], "user-cart");
+    let report = run_in(dir.path(), &["analyze", &path, "--for=100ms"]).out;
+    let table: Vec<_> = report.lines().skip_while(|line| !line.starts_with("PATTERN")).take(4).collect();
+    insta::assert_snapshot!("patterns", table.join("\n"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn without_a_spec_the_rules_of_check_apply() {
+    let node = Servers::get(Engine::Redis, "7.0").launch().line("maxmemory 2mb").start();
+    assert_fires(&node, "maxmemory-too-small", "\"category\":\"configuration\"");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_suggestion_that_check_would_report_is_withheld() {
+    let node = Servers::get(Engine::Redis, "7.0").launch().start();
+    run_repeatedly(&node, 2000, "SETRANGE # 2000 x");
+    let used: u64 = node.info_field("used_memory").unwrap().parse().unwrap();
+    run(&node, &format!("CONFIG SET maxmemory {}", used + used / 8));
+    let queue = "purpose = \"cache\"\nconfig = { maxmemory = \"1gb\", maxmemory-policy = \"noeviction\", appendonly = true }\n\
+        [keyspaces.cart]\ndeployment = \"pages\"\nkey = \"cart:{id}\"\nstrategy = \"write-behind\"\nttl = \"1h\"\n";
+    let (_dir, spec) = spec_for(&node, queue);
+    assert_fires_with(&[&spec], "cannot-evict", "another `maxmemory-policy` would help, but then ");
+    assert!(!analyze(&[&spec]).1.to_string().contains("maxmemory-policy = "));
+}
