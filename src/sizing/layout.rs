@@ -79,14 +79,13 @@ pub(super) enum Packing {
 }
 
 /// How a sparse HyperLogLog grows when it is full.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Growth {
-    Double,
-    /// By up to 300 bytes.
-    Exact,
-    /// The same, and it also uses what the allocator rounds up.
-    Usable,
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(super) struct Growth {
+    /// Otherwise it grows by up to 300 bytes.
+    pub(super) doubles: bool,
+    /// Whether it also fills what the allocator rounds up.
+    pub(super) uses_padding: bool,
 }
 
 /// What cluster mode adds.

@@ -272,11 +272,9 @@ impl Store {
             let needed = length + 3;
             if capacity < needed {
                 let stepped = (needed + needed.min(300)).min(self.max_sparse_bytes);
-                capacity = match self.layout.hyperloglog_growth {
-                    Growth::Double => usable(2 * needed),
-                    Growth::Exact => stepped,
-                    Growth::Usable => usable(stepped),
-                };
+                let Growth { doubles, uses_padding } = self.layout.hyperloglog_growth;
+                let wanted = if doubles { 2 * needed } else { stepped };
+                capacity = if uses_padding { usable(wanted) } else { wanted };
             }
             length += (sparse_bytes(count + 1) - sparse_bytes(count) + random.f64()) as u64;
             if length > self.max_sparse_bytes || count > DENSE_HYPERLOGLOG_BYTES {

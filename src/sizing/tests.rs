@@ -57,3 +57,13 @@ fn extreme_declarations_give_finite_estimates() {
         assert!(0.0 < low && low <= high && high.is_finite(), "{keyspace}");
     }
 }
+
+#[test]
+fn sizes_must_fit_the_type() {
+    let diagnostics = diagnose(&spec(STANDALONE, "key = \"k\"\nttl = \"1h\"\nelements = 5\nnumeric = true"));
+    let errors = diagnostics.iter().filter(|diagnostic| diagnostic.rule.name == "invalid-keyspace");
+    assert_eq!(
+        errors.map(|error| &error.title).collect::<Vec<_>>(),
+        ["`k` is a string, which has no `elements`"]
+    );
+}

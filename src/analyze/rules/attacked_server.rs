@@ -8,8 +8,8 @@ use crate::diagnostic::Diagnostic;
 
 rule!("attacked-server", group: Health, level: Error, category: "security");
 
-/// The host runs, or trusts, the files in these.
-const SYSTEM_DIRS: [&str; 4] = ["/var/spool/cron", "/etc/cron.d", "/etc/cron.daily", "/etc/cron.hourly"];
+/// The host runs, or trusts, the files in these, also if a container has them mounted below another directory.
+const SYSTEM_DIRS: [&str; 4] = ["spool/cron", "etc/cron.d", "etc/cron.daily", "etc/cron.hourly"];
 const SYSTEM_FILES: [&str; 3] = ["authorized_keys", "crontab", "ld.so.preload"];
 /// A web shell, or a module that is loaded next.
 const CODE_EXTENSIONS: [&str; 3] = ["php", "jsp", "so"];
@@ -28,7 +28,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
 }
 
 fn is_suspicious(dir: &Path, name: &str) -> bool {
-    SYSTEM_DIRS.iter().any(|system| dir.starts_with(system))
+    SYSTEM_DIRS.iter().any(|system| dir.ancestors().any(|parent| parent.ends_with(system)))
         || dir.ends_with(".ssh")
         || SYSTEM_FILES.contains(&name)
         || name.rsplit_once('.').is_some_and(|(_, extension)| CODE_EXTENSIONS.contains(&extension))

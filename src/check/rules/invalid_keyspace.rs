@@ -1,14 +1,15 @@
 //! Detects keyspaces whose type, strategy or tags do not fit each other or their deployment.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Topology};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned};
+use crate::model::{Keyspace, Model, Topology};
 use crate::servers::catalog::Feature;
-use crate::spec::DataType;
+use crate::spec::{DataType, Sizes};
 
 rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.keyspaces.iter().flat_map(sizes_of_other_types));
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let mut report = |span, problem: &str, help: &str| {
             let title = format!("`{}` {problem}", keyspace.name.value);
@@ -53,4 +54,27 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
         }
     }
+}
+
+/// Reports the keys for the estimate of memory that mean nothing for the keyspace's type.
+fn sizes_of_other_types(keyspace: &Keyspace) -> impl Iterator<Item = Diagnostic> {
+    use DataType::{Bitmap, Hash, Hyperloglog, Json, Stream, Zset};
+    let (spec, data_type) = (&keyspace.spec, keyspace.data_type.value);
+    let span = |sizes: &Option<Spanned<Sizes>>| sizes.as_ref().map(|sizes| sizes.span);
+    let keys = [
+        ("elements", span(&spec.elements), data_type.has_elements()),
+        ("element-size", span(&spec.element_size), data_type.has_elements() && data_type != Hyperloglog),
+        ("field-size", span(&spec.field_size), matches!(data_type, Hash | Stream)),
+        ("scores", spec.scores.map(|scores| scores.span), data_type == Zset),
+        (
+            "numeric",
+            spec.numeric.map(|numeric| numeric.span),
+            !matches!(data_type, Bitmap | Hyperloglog | Json),
+        ),
+    ];
+    keys.into_iter().filter_map(move |(key, span, applies)| {
+        let title = format!("`{}` is a {}, which has no `{key}`", keyspace.name.value, data_type.name());
+        let diagnostic = Diagnostic::new(RULE, span.filter(|_| !applies)?, title);
+        Some(diagnostic.help("remove it, or set `type`").owned_by(&keyspace.deployment))
+    })
 }

@@ -133,8 +133,8 @@ fn imported_keyspaces_describe_the_keys() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn without_a_spec_the_rules_of_check_apply() {
-    let node = Servers::get(Engine::Redis, "7.0").launch().line("maxmemory 2mb").start();
-    assert_fires(&node, "maxmemory-too-small", "\"category\":\"configuration\"");
+    let node = Servers::get(Engine::Redis, "7.0").launch().line("lua-time-limit 0").start();
+    assert_fires(&node, "endless-scripts", "\"category\":\"configuration\"");
 }
 
 #[test]
@@ -149,4 +149,24 @@ fn a_suggestion_that_check_would_report_is_withheld() {
     let (_dir, spec) = spec_for(&node, queue);
     assert_fires_with(&[&spec], "cannot-evict", "another `maxmemory-policy` would help, but then ");
     assert!(!analyze(&[&spec]).1.to_string().contains("maxmemory-policy = "));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_failed_sample_does_not_discard_the_others() {
+    let lines = ["maxmemory 4mb", "maxmemory-policy allkeys-lru"];
+    let node = Servers::get(Engine::Redis, "7.0").launch().lines(lines).start();
+    run_repeatedly(&node, 1000, "SETRANGE page:# 5000 x");
+    let result = std::thread::scope(|scope| {
+        let command =
+            scope.spawn(|| run_in(node.dir(), &["analyze", &url_arg(&node), "--for=8s", "--format=json"]));
+        wait::until("the first sample is done", || {
+            node.command_text(&["INFO", "commandstats"]).contains("cmdstat_scan")
+                && node.info_field("connected_clients").unwrap() == "1"
+        });
+        run(&node, "ACL SETUSER default -scan");
+        serde_json::from_str::<Value>(&command.join().unwrap().out).unwrap()["deployments"][0].take()
+    });
+    assert!(node.info_field("errorstat_NOPERM").is_some(), "the second sample failed");
+    assert!(pattern(&result, "page:*")["keys"].as_f64() > Some(100.0));
 }

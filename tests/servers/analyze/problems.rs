@@ -215,11 +215,12 @@ fn evicted_jobs_resyncs_and_attacks_are_reported() {
         };
         under_load(resync, || assert_eq!(assert_fires(&replica_set.primary, "resync-loop", "full syncs"), 1));
 
-        let node = server
-            .launch()
-            .lines(["maxmemory 8mb", "maxmemory-policy allkeys-lru", "dbfilename authorized_keys"])
-            .start();
-        assert_eq!(assert_fires(&node, "attacked-server", "authorized_keys"), 1);
+        let launch = server.launch();
+        let cron = launch.dir().join("var/spool/cron");
+        std::fs::create_dir_all(&cron).unwrap();
+        let lines = ["maxmemory 8mb", "maxmemory-policy allkeys-lru", "dbfilename root"];
+        let node = launch.line(format!("dir {}", cron.display())).lines(lines).start();
+        assert_eq!(assert_fires(&node, "attacked-server", "var/spool/cron/root"), 1);
         run_repeatedly(&node, 2000, "SETRANGE job:# 5000 x");
         let (_dir, spec) = spec_for(&node, "purpose = 'queue'\n");
         assert_fires_with(&[&spec], "data-evicted", "this queue is losing data");
@@ -284,4 +285,14 @@ fn sentinels_that_share_an_id_are_reported() {
         std::fs::write(&spec, text.replace("standalone\"\nhosts", "sentinel\"\nreplicas")).unwrap();
         assert_fires_with(&[&spec, "sentinels-main"], "sentinels-apart", "only 1 of the 2");
     });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn sentinels_that_an_acl_keeps_apart_are_not_called_missing() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let replica_set = replicated(server, 1, &[]);
+    let set = sentinels(server, &replica_set, "shop", 2, 2);
+    run(&set[1], "ACL SETUSER default -ping");
+    assert_fires_with(&[&super::url_arg(&set[0]), &super::url_arg(&set[1])], "no-quorum", "all of them run");
 }
