@@ -19,7 +19,7 @@ pub(crate) use node::LiveRole;
 pub use node::MeasuredNode;
 pub(crate) use rules::{category, is_problem};
 pub use usage::KeyUsage;
-pub(crate) use usage::{KeyCounter, UsageRow};
+pub(crate) use usage::{KeyCounter, MIN_KEYS_OF_PATTERN, UsageRow};
 
 use crate::check::lint_level;
 use crate::diagnostic::{Diagnostic, Level, Rule};

@@ -34,6 +34,8 @@ pub struct MeasuredNode<'m> {
     pub samples: Result<Vec<KeySample>, Error>,
     /// What fills its memory, if its keys were read.
     pub key_usage: Option<KeyUsage<'m>>,
+    /// Whether `--full` could not read all its keys. `samples` has the error.
+    pub has_failed_scan: bool,
     /// What the rules of `check` find in its configuration. Only set without a spec.
     pub config_findings: Vec<Diagnostic>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
@@ -114,7 +116,7 @@ impl MeasuredNode<'_> {
 
     /// Whether all data needed to detect problems could be read.
     pub(crate) fn is_fully_checked(&self) -> bool {
-        self.error().is_none() && self.failed_requests().is_empty()
+        self.error().is_none() && self.failed_requests().is_empty() && !self.has_failed_scan
     }
 
     /// Whether it is a connected replica of another node.

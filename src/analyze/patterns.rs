@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use super::usage::Tally;
+use super::usage::{MIN_KEYS_OF_PATTERN, Tally};
 
 const SEPARATORS: [char; 9] = [':', '/', '|', '=', '@', ',', '#', '{', '}'];
 const WORD_SEPARATORS: [char; 3] = ['_', '-', '.'];
@@ -39,6 +39,7 @@ impl Patterns {
     /// The tally of the pattern that a key belongs to.
     pub(super) fn tally_for(&mut self, key: &str) -> &mut Tally {
         let (mut node, mut part) = (&mut self.root, String::new());
+        let mut has_text = false;
         for (depth, text) in key.split_inclusive(SEPARATORS).take(MAX_DEPTH).enumerate() {
             let (word, separator) = split_separator(text);
             part.clear();
@@ -59,12 +60,18 @@ impl Patterns {
                     self.nodes += 1;
                 }
             }
+            if let Some((prefix, _)) = part.split_once('*') {
+                has_text |= !word
+                    .get(prefix.len()..)
+                    .is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
+            }
             node = node.children.get_mut(&part).expect("it was just inserted");
             node.count += 1;
             if self.nodes >= 2 * MAX_NODES {
                 break;
             }
         }
+        node.tally.has_text_parameters |= has_text;
         &mut node.tally
     }
 
@@ -72,7 +79,7 @@ impl Patterns {
         let (mut all, mut stack) = (Vec::new(), vec![(String::new(), &self.root)]);
         while let Some((pattern, node)) = stack.pop() {
             stack.extend(node.children.iter().map(|(part, child)| (format!("{pattern}{part}"), child)));
-            all.extend((node.tally.keys > 0.0).then_some((pattern, &node.tally)));
+            all.extend((node.tally.keys > 0.0).then(|| (with_constants(&pattern, &node.tally), &node.tally)));
         }
         all
     }
@@ -82,10 +89,20 @@ impl Node {
     /// Replaces the rare parts with a parameter.
     fn close(&mut self) {
         self.is_closed = true;
-        for (part, child) in std::mem::take(&mut self.children) {
+        for (part, mut child) in std::mem::take(&mut self.children) {
             let is_fixed = child.count >= MIN_FIXED_COUNT;
+            if !is_fixed && !part.contains('*') {
+                child.mark_as_text();
+            }
             let part = if is_fixed { part } else { format!("*{}", split_separator(&part).1) };
             self.children.entry(part).or_default().merge(child);
+        }
+    }
+
+    fn mark_as_text(&mut self) {
+        self.tally.has_text_parameters = true;
+        for child in self.children.values_mut() {
+            child.mark_as_text();
         }
     }
 
@@ -97,6 +114,15 @@ impl Node {
             self.children.entry(part).or_default().merge(child);
         }
     }
+}
+
+/// Restores the first parts of a pattern if they are the same in all its keys, such as the version in Django's `:1:`.
+fn with_constants(pattern: &str, tally: &Tally) -> String {
+    let prefix =
+        tally.common_prefix.as_deref().filter(|_| tally.keys >= MIN_KEYS_OF_PATTERN).unwrap_or_default();
+    let mut constants = prefix.split_inclusive(SEPARATORS).filter(|part| part.ends_with(SEPARATORS));
+    let restore = |part| constants.next().filter(|_| str::ends_with(part, SEPARATORS)).unwrap_or(part);
+    pattern.split_inclusive(SEPARATORS).map(restore).collect()
 }
 
 fn split_separator(part: &str) -> (&str, &str) {
@@ -112,10 +138,7 @@ fn fixed_prefix(part: &str) -> Option<&str> {
             && word.bytes().filter(u8::is_ascii_digit).count() <= 1
             || word == "i18n";
         let is_hex = word.len() >= 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-        word.contains(|c: char| c.is_ascii_digit()) && !is_name
-            || is_hex
-            || word.len() > 20
-            || !word.is_ascii()
+        word.contains(|c: char| c.is_ascii_digit()) && !is_name || is_hex || word.chars().count() > 20
     };
     let mut start = 0;
     for word in part.split(WORD_SEPARATORS) {
@@ -134,7 +157,9 @@ mod tests {
     fn patterns(keys: impl IntoIterator<Item = String>) -> Vec<(String, f64)> {
         let mut patterns = Patterns::default();
         for key in keys {
-            patterns.tally_for(&key).keys += 1.0;
+            let tally = patterns.tally_for(&key);
+            tally.keys += 1.0;
+            tally.narrow_prefix(&key);
         }
         let mut all: Vec<_> = patterns.all().into_iter().map(|(name, tally)| (name, tally.keys)).collect();
         all.sort_by(|a, b| a.0.cmp(&b.0));
@@ -153,6 +178,11 @@ mod tests {
         ] {
             assert_eq!(patterns([key.to_owned()]), [(pattern.to_owned(), 1.0)]);
         }
+    }
+
+    #[test]
+    fn a_number_that_all_keys_share_is_fixed_text() {
+        assert_eq!(patterns((0..20).map(|id| format!(":1:用户:{id}"))), [(":1:用户:*".to_owned(), 20.0)]);
     }
 
     #[test]

@@ -15,9 +15,17 @@ pub(crate) fn represents_its_keys(node: &MeasuredNode<'_>, nodes: &[MeasuredNode
     let is_primary = |node: &MeasuredNode<'_>| node.role() == LiveRole::Primary;
     let mut group =
         nodes.iter().filter(|other| other.group_name == node.group_name && other.server().is_some());
-    node.total_and_expiring_keys().0 > 0.0
-        && (is_primary(node)
-            || !group.clone().any(is_primary) && group.next().is_some_and(|first| first.name == node.name))
+    // One server can be named twice.
+    let is_same = |other: &MeasuredNode<'_>| {
+        other.name == node.name
+            || node.info_field("run_id").is_some_and(|id| other.info_field("run_id") == Some(id))
+    };
+    let first = if group.clone().any(is_primary) {
+        group.find(|other| is_primary(other) && is_same(other))
+    } else {
+        group.next()
+    };
+    node.total_and_expiring_keys().0 > 0.0 && first.is_some_and(|first| first.name == node.name)
 }
 
 /// Every node that represents its keys is sampled once. A full LRU cache is sampled repeatedly, to predict its hit rate.

@@ -9,7 +9,9 @@ use crate::model::Keyspace;
 use crate::sizing::key_table_bytes;
 
 /// A pattern with fewer keys in a sample says nothing about the keys outside of it.
-const MIN_KEYS_TO_EXTRAPOLATE: f64 = 5.0;
+pub(crate) const MIN_KEYS_OF_PATTERN: f64 = 5.0;
+/// A scan misses keys that expire or move meanwhile. With this share of the keys, it counts as complete.
+const COMPLETE_FRACTION: f64 = 0.98;
 /// The fields of INFO with memory that belongs to no key.
 const OVERHEAD_FIELDS: [&str; 7] = [
     "used_memory_startup",
@@ -34,6 +36,10 @@ pub struct Tally {
     pub types: BTreeMap<KeyType, f64>,
     /// The name and the bytes of the largest key.
     pub largest: (String, f64),
+    /// What all their names start with.
+    pub(super) common_prefix: Option<String>,
+    /// Whether a parameter of their pattern was not a number in some key.
+    pub has_text_parameters: bool,
 }
 
 impl Tally {
@@ -46,6 +52,13 @@ impl Tally {
         if key.bytes > self.largest.1 {
             self.largest = (key.display_name(), key.bytes);
         }
+        self.narrow_prefix(&key.name);
+    }
+
+    pub(super) fn narrow_prefix(&mut self, name: &str) {
+        let prefix = self.common_prefix.get_or_insert_with(|| name.to_owned());
+        let common = prefix.chars().zip(name.chars()).take_while(|(a, b)| a == b);
+        prefix.truncate(common.map(|(c, _)| c.len_utf8()).sum());
     }
 
     pub(super) fn merge(&mut self, other: &Tally) {
@@ -59,12 +72,16 @@ impl Tally {
         if other.largest.1 > self.largest.1 {
             self.largest = other.largest.clone();
         }
+        if let Some(prefix) = &other.common_prefix {
+            self.narrow_prefix(prefix);
+        }
+        self.has_text_parameters |= other.has_text_parameters;
     }
 
     /// Estimates all keys from a sample with one key in `factor`. A key that outweighs the others is an exception, and
     /// counts once.
     fn extrapolate(&self, factor: f64) -> Tally {
-        let factor = if self.keys < MIN_KEYS_TO_EXTRAPOLATE { 1.0 } else { factor };
+        let factor = if self.keys < MIN_KEYS_OF_PATTERN { 1.0 } else { factor };
         let exception = if self.largest.1 > self.bytes / 2.0 { self.largest.1 } else { 0.0 };
         Tally {
             keys: self.keys * factor,
@@ -84,8 +101,9 @@ impl Tally {
 /// Counts the keys of one server as they arrive.
 #[derive(Debug)]
 pub(crate) struct KeyCounter<'m> {
-    /// Each with the bytes of the keys that the rendered client adds.
-    declared: Vec<(&'m Keyspace, Tally, f64)>,
+    keyspaces: Vec<&'m Keyspace>,
+    /// By database and index of the keyspace, each with the bytes of the keys that the rendered client adds.
+    declared: BTreeMap<(u32, usize), (Tally, f64)>,
     /// By database.
     undeclared: BTreeMap<u32, Patterns>,
     count: f64,
@@ -93,32 +111,34 @@ pub(crate) struct KeyCounter<'m> {
 
 impl<'m> KeyCounter<'m> {
     pub(crate) fn new(keyspaces: &[&'m Keyspace]) -> Self {
-        let declared = keyspaces.iter().map(|keyspace| (*keyspace, Tally::default(), 0.0)).collect();
-        KeyCounter { declared, undeclared: BTreeMap::new(), count: 0.0 }
+        let declared = (0..keyspaces.len()).map(|index| ((0, index), <_>::default())).collect();
+        KeyCounter { keyspaces: keyspaces.to_vec(), declared, undeclared: BTreeMap::new(), count: 0.0 }
     }
 
     pub(crate) fn add(&mut self, database: u32, key: &SampledKey) {
         self.count += 1.0;
-        let mut declared = self.declared.iter_mut();
-        match declared
-            .find(|(keyspace, ..)| keyspace.key.matches(&key.name) || keyspace.has_helper(&key.name))
-        {
-            Some((keyspace, _, helper_bytes)) if keyspace.has_helper(&key.name) => *helper_bytes += key.bytes,
-            Some((_, tally, _)) => tally.add(key),
-            None => self.undeclared.entry(database).or_default().tally_for(&key.name).add(key),
+        let find = |test: fn(&Keyspace, &str) -> bool| {
+            self.keyspaces.iter().position(|keyspace| test(keyspace, &key.name))
+        };
+        if let Some(index) = find(Keyspace::has_helper) {
+            self.declared.entry((database, index)).or_default().1 += key.bytes;
+        } else if let Some(index) = find(|keyspace, name| keyspace.key.matches(name)) {
+            self.declared.entry((database, index)).or_default().0.add(key);
+        } else {
+            self.undeclared.entry(database).or_default().tally_for(&key.name).add(key);
         }
     }
 
     /// The result for a server with `total` keys in the databases that were read.
-    pub(crate) fn rows(&self, total: f64) -> Vec<UsageRow<'m>> {
+    fn rows(&self, total: f64) -> Vec<UsageRow<'m>> {
         let factor = (total / self.count.max(1.0)).max(1.0);
-        let declared = self.declared.iter().map(|(keyspace, tally, helper_bytes)| {
-            let mut tally = tally.extrapolate(factor);
+        let declared = self.declared.iter().map(|(&(database, index), (tally, helper_bytes))| {
+            let (keyspace, mut tally) = (self.keyspaces[index], tally.extrapolate(factor));
             tally.bytes += helper_bytes * factor;
             UsageRow {
                 pattern: keyspace.key.substitute(|_, _| "*"),
-                database: 0,
-                keyspace: Some(*keyspace),
+                database,
+                keyspace: Some(keyspace),
                 tally,
             }
         });
@@ -155,7 +175,7 @@ impl<'m> KeyCounter<'m> {
             rows: self.rows(if has_first { 0.0 } else { in_first }),
             counted_keys: self.count,
             total_keys,
-            is_complete: is_full || has_first && in_first >= total_keys,
+            is_sample: !(is_full || has_first && in_first >= total_keys),
             keys_in_other_databases: if is_full { 0.0 } else { total_keys - in_first },
             used_memory: node.info_number("used_memory").unwrap_or(0.0),
             overhead: tables + OVERHEAD_FIELDS.iter().filter_map(|name| node.info_number(name)).sum::<f64>(),
@@ -180,7 +200,8 @@ pub struct KeyUsage<'m> {
     pub rows: Vec<UsageRow<'m>>,
     pub counted_keys: f64,
     pub total_keys: f64,
-    pub is_complete: bool,
+    /// Whether it did not try to read all keys.
+    pub is_sample: bool,
     /// The keys that a sample could not include.
     pub keys_in_other_databases: f64,
     pub used_memory: f64,
@@ -198,12 +219,18 @@ impl<'m> KeyUsage<'m> {
         self.used_memory - self.overhead - self.key_bytes()
     }
 
-    /// The sum over the nodes whose keys were read.
-    pub(crate) fn total<'n>(nodes: impl Iterator<Item = &'n MeasuredNode<'m>>) -> Option<Self>
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.is_sample && self.counted_keys >= COMPLETE_FRACTION * self.total_keys
+    }
+
+    /// The sum over some nodes; `None` if no keys were read. The memory of a node that failed is unexplained.
+    pub(crate) fn total<'n>(nodes: impl Iterator<Item = &'n MeasuredNode<'m>> + Clone) -> Option<Self>
     where
         'm: 'n,
     {
-        nodes.filter_map(|node| node.key_usage.clone()).reduce(KeyUsage::merge)
+        let read = nodes.clone().filter_map(|node| node.key_usage.clone()).reduce(KeyUsage::merge)?;
+        let failed = nodes.filter(|node| node.key_usage.is_none() && node.samples.is_err());
+        Some(failed.map(|node| KeyCounter::new(&[]).finish(node, true)).fold(read, KeyUsage::merge))
     }
 
     fn merge(mut self, other: KeyUsage<'m>) -> Self {
@@ -219,7 +246,7 @@ impl<'m> KeyUsage<'m> {
         KeyUsage {
             counted_keys: self.counted_keys + other.counted_keys,
             total_keys: self.total_keys + other.total_keys,
-            is_complete: self.is_complete && other.is_complete,
+            is_sample: self.is_sample || other.is_sample,
             keys_in_other_databases: self.keys_in_other_databases + other.keys_in_other_databases,
             used_memory: self.used_memory + other.used_memory,
             overhead: self.overhead + other.overhead,

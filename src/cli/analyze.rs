@@ -17,7 +17,7 @@ use crate::diagnostic::Sources;
 use crate::live::select;
 use crate::pipeline::clock::today;
 use crate::pipeline::measure::{
-    Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
+    DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
 };
 use crate::report::analyze::{AnalyzeReport, emit};
 use crate::report::drift::{HumanOptions, LiveFormat};
@@ -53,7 +53,7 @@ pub(super) struct AnalyzeArgs {
     full: bool,
 
     /// How many keys `--full` reads per second on each server; 0 for no limit
-    #[arg(long, value_name = "KEYS", default_value = "20000", requires = "full")]
+    #[arg(long, value_name = "KEYS", default_value_t = DEFAULT_KEYS_PER_SECOND, requires = "full")]
     rate: u32,
 
     /// Find hot keys with HOTKEYS (Redis 8.6). This starts tracking on the servers, which ends by itself

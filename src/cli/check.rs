@@ -154,7 +154,8 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }
-    if args.memory {
+    // A keyspace with an error would be missing from the sum.
+    if args.memory && !results().any(|compiled| compiled.diagnostics.has_errors()) {
         let models = results().filter_map(|compiled| compiled.model.as_ref());
         output.print(report::sizing::render(&models.flat_map(estimate).collect::<Vec<_>>()));
     }

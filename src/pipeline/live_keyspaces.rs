@@ -1,19 +1,24 @@
 //! `import --keyspaces`: proposes keyspaces from a sample of each primary's keys.
 
 use std::fmt::Write as _;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::example::compile_example;
-use super::measure::{Endpoint, MeasureOptions, measure};
-use crate::analyze::{KeyUsage, MeasuredNode, UsageRow};
+use super::measure::{DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, measure, scan_all};
+use crate::analyze::{KeyUsage, MIN_KEYS_OF_PATTERN, MeasuredNode, UsageRow};
 use crate::escape::escape_controls_inline;
-use crate::live::{ConnectOptions, KeyType, Timeouts};
+use crate::live::{ConnectOptions, Error, KeyType, Timeouts};
 use crate::model::{Deployment, Model, identifier};
 use crate::servers::value::format_bytes;
 use crate::spec::KeyTemplate;
 
 /// Patterns with a smaller share of both the keys and the memory are left out.
 const MIN_FRACTION: f64 = 0.005;
+/// A few keys with fixed names may be tokens or addresses, so they are only proposed from this size.
+const MIN_BYTES_OF_RARE_KEYS: f64 = 65_536.0;
+/// Up to this many keys on each server, reading all of them takes seconds.
+const MAX_KEYS_TO_SCAN: f64 = 200_000.0;
 /// With this share of expiring keys, a keyspace gets a `ttl`.
 const EXPIRING_FRACTION: f64 = 0.9;
 
@@ -31,9 +36,16 @@ pub(crate) fn propose(spec: &str, servers: Vec<ConnectOptions>) -> (String, Vec<
         timeouts: Timeouts::default(),
         concurrency: 8,
     };
-    let nodes = measure(&endpoints, options, || ());
+    let mut nodes = measure(&endpoints, options, || ());
+    if nodes.iter().all(|node| node.samples.is_ok() && node.total_and_expiring_keys().0 <= MAX_KEYS_TO_SCAN) {
+        scan_all(&endpoints, &mut nodes, NonZeroU32::new(DEFAULT_KEYS_PER_SECOND), options, |_| ());
+    }
     let failure = |node: &MeasuredNode<'_>| {
-        Some(format!("could not sample the keys of {}: {}", node.name, node.samples.as_ref().err()?))
+        let reason = match node.samples.as_ref().err()? {
+            Error::Unsupported(reason) => reason.clone(),
+            error => error.to_string(),
+        };
+        Some(format!("could not read the keys of {}: {reason}", node.name))
     };
     (tables(&model, &nodes), nodes.iter().filter_map(failure).collect())
 }
@@ -45,21 +57,37 @@ fn tables(model: &Model, nodes: &[MeasuredNode<'_>]) -> String {
             nodes.iter().filter(|node| model.deployments.len() == 1 || contains(model, deployment, node));
         let Some(usage) = KeyUsage::total(own) else { continue };
         let mut keys: Vec<KeyTemplate> = Vec::new();
-        let matters = |row: &&UsageRow<'_>| {
-            row.tally.bytes >= MIN_FRACTION * usage.key_bytes()
-                || row.tally.keys >= MIN_FRACTION * usage.total_keys
+        let matters = |UsageRow { tally, .. }: &&UsageRow<'_>| {
+            (tally.bytes >= MIN_FRACTION * usage.key_bytes() || tally.keys >= MIN_FRACTION * usage.total_keys)
+                && (tally.keys >= MIN_KEYS_OF_PATTERN || tally.bytes >= MIN_BYTES_OF_RARE_KEYS)
         };
+        let covered: f64 = usage.rows.iter().filter(matters).map(|row| row.tally.bytes).sum();
+        let _ = writeln!(
+            text,
+            "\n# Proposed from {} of the {} keys of `{}`. These patterns have {} of its {} of data.",
+            usage.counted_keys,
+            usage.total_keys,
+            deployment.name.value,
+            format_bytes(covered),
+            format_bytes((usage.used_memory - usage.overhead).max(covered)),
+        );
         for row @ UsageRow { pattern, tally, .. } in usage.rows.iter().filter(matters) {
-            let key = template(pattern).parse::<KeyTemplate>().ok();
+            let key = template(row).parse::<KeyTemplate>().ok();
             let key = key.filter(|key| keys.iter().all(|other| other.colliding_key(key).is_none()));
             let _ = write!(
                 text,
-                "\n# About {} in all, and {} for each key.",
+                "\n# About {} in database {}, and {} for each key. {:.0}% expire.",
                 format_bytes(tally.bytes),
-                format_bytes(tally.bytes / tally.keys)
+                row.database,
+                format_bytes(tally.bytes / tally.keys),
+                100.0 * tally.expiring / tally.keys
             );
             let Some(key) = key.filter(|_| tally.main_type() != KeyType::Module) else {
-                let _ = writeln!(text, " No keyspace can describe `{}`.", escape_controls_inline(pattern));
+                let _ = writeln!(
+                    text,
+                    " Could not propose a keyspace for `{}`.",
+                    escape_controls_inline(pattern)
+                );
                 continue;
             };
             let base = identifier(pattern).replace('_', "-").chars().take(30).collect::<String>();
@@ -83,16 +111,24 @@ fn contains(model: &Model, deployment: &Deployment, measured: &MeasuredNode<'_>)
         .any(|node| model.machine_address(node.host) == address.host && node.port == address.port)
 }
 
-/// `user:{*}:*` becomes `user:{{id}}:{id2}`.
-fn template(pattern: &str) -> String {
+/// `user:{*}:*` becomes `user:{{id}}:{id2}`, and `{mail}` becomes `{'mail'}`.
+fn template(UsageRow { pattern, tally, .. }: &UsageRow<'_>) -> String {
+    let quote = |part: &str| match part.split_once('}') {
+        Some((tag, rest)) if !tag.contains('*') => format!("'{tag}'}}{rest}"),
+        _ => part.to_owned(),
+    };
+    let pattern = pattern.split('{').map(quote).collect::<Vec<_>>().join("{");
+    let kind = if tally.has_text_parameters { "" } else { ":int" };
     let mut parts = pattern.split('*');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.zip(1..).fold(first, |key, (text, number)| {
-        if number == 1 { format!("{key}{{id}}{text}") } else { format!("{key}{{id{number}}}{text}") }
+        let number = if number == 1 { String::new() } else { number.to_string() };
+        format!("{key}{{id{number}{kind}}}{text}")
     })
 }
 
-fn table(name: &str, deployment: &Deployment, UsageRow { pattern, tally, .. }: &UsageRow<'_>) -> String {
+fn table(name: &str, deployment: &Deployment, row: &UsageRow<'_>) -> String {
+    let tally = &row.tally;
     let ttl = match tally.longest_ttl.max(1.0) {
         _ if tally.expiring < EXPIRING_FRACTION * tally.keys => String::new(),
         seconds => {
@@ -105,7 +141,7 @@ fn table(name: &str, deployment: &Deployment, UsageRow { pattern, tally, .. }: &
     format!(
         "\n[keyspaces.{name}]\ndeployment = \"{}\"\nkey = \"{}\"\ntype = \"{}\"\nstrategy = \"none\"\n{ttl}entries = {:.0}\n",
         deployment.name.value,
-        template(pattern),
+        template(row),
         tally.main_type(),
         tally.keys
     )

@@ -10,11 +10,13 @@ use crate::diagnostic::{Diagnostic, Level};
 use crate::import::{Stack, server_from_state};
 use crate::live::{
     self, ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource,
-    Reading, Timeouts, run_concurrently,
+    Reading, SampledKey, ServerState, Timeouts, run_concurrently,
 };
 use crate::model::{AnyNode, Keyspace, Model};
 use crate::spec::Date;
 
+/// A full scan at this rate takes about a tenth of a server's time.
+pub(crate) const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
 const TICK: Duration = Duration::from_secs(1);
 
 /// A server to measure.
@@ -98,6 +100,7 @@ pub(crate) fn measure<'m>(
             samples: Ok(Vec::new()),
             keyspaces: endpoint.keyspaces.clone(),
             key_usage: None,
+            has_failed_scan: false,
             config_findings: Vec::new(),
             hot_keys: Ok(Vec::new()),
         }
@@ -160,31 +163,48 @@ pub(crate) fn scan_all<'m>(
     let selected: Vec<usize> =
         (0..nodes.len()).filter(|index| sampling::represents_its_keys(&nodes[*index], nodes)).collect();
     let results = run_concurrently(selected.iter(), options.concurrency, async |&index| {
-        let source = replica_or_itself(index, nodes);
-        let (node, mut counter) = (&nodes[index], KeyCounter::new(&nodes[index].keyspaces));
+        let node = &nodes[index];
         let databases: Vec<u32> = node.databases().iter().map(|database| database.0).collect();
-        let (server, state) =
-            (endpoints[source].connect_options.clone()?, nodes[source].server().ok_or(Error::Timeout)?);
-        live::scan_all(&server, state, &databases, keys_per_second, options.timeouts, |database, keys| {
-            for key in keys {
-                counter.add(database, key);
-            }
-            on_keys(keys.len());
-        })
-        .await?;
-        Ok(counter.finish(node, true))
+        let scan = async |server: &ConnectOptions, state: &ServerState| {
+            let mut counter = KeyCounter::new(&node.keyspaces);
+            let count = |database, keys: &[SampledKey]| {
+                for key in keys {
+                    counter.add(database, key);
+                }
+                on_keys(keys.len());
+            };
+            live::scan_all(server, state, &databases, keys_per_second, options.timeouts, count).await?;
+            Ok(counter.finish(node, true))
+        };
+        read_keys(endpoints, nodes, index, true, scan).await
     });
     for (index, result) in selected.into_iter().zip(results) {
-        match result {
-            Ok(usage) => nodes[index].key_usage = Some(usage),
-            Err(error) => nodes[index].samples = Err(error),
+        let node = &mut nodes[index];
+        (node.key_usage, node.has_failed_scan) = (result.as_ref().ok().cloned(), result.is_err());
+        if let Err(error) = result {
+            node.samples = Err(error);
         }
     }
 }
 
-/// The node to read a node's keys from: a replica, to take load off the primary.
-fn replica_or_itself(index: usize, nodes: &[MeasuredNode<'_>]) -> usize {
-    nodes.iter().position(|node| node.replicates_from(&nodes[index])).unwrap_or(index)
+/// Reads the keys of `nodes[index]`. With `prefers_replica` it tries a replica first, to take load off the primary.
+async fn read_keys<T>(
+    endpoints: &[Endpoint<'_>],
+    nodes: &[MeasuredNode<'_>],
+    index: usize,
+    prefers_replica: bool,
+    read: impl AsyncFn(&ConnectOptions, &ServerState) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let read_from = async |index: usize| {
+        read(&endpoints[index].connect_options.clone()?, nodes[index].server().ok_or(Error::Timeout)?).await
+    };
+    if let Some(replica) =
+        nodes.iter().position(|node| prefers_replica && node.replicates_from(&nodes[index]))
+        && let Ok(result) = read_from(replica).await
+    {
+        return Ok(result);
+    }
+    read_from(index).await
 }
 
 /// Runs the rules of `check` on the configuration of each Redis or Valkey server, and keeps the errors and warnings.
@@ -253,14 +273,11 @@ impl<'m> Measurement<'_, 'm> {
         };
         let due: Vec<usize> = (0..nodes.len()).filter(is_due).collect();
         let taken = run_concurrently(due.iter(), self.options.concurrency, async |&index| {
-            let source =
-                if sampling::needs_ages(&nodes[index]) { index } else { replica_or_itself(index, nodes) };
-            let (server, state) = (
-                self.endpoints[source].connect_options.clone()?,
-                nodes[source].server().ok_or(Error::Timeout)?,
-            );
-            live::sample(&server, state, nodes[index].samples.iter().flatten().last(), self.options.timeouts)
-                .await
+            let previous = nodes[index].samples.iter().flatten().last();
+            let sample = async |server: &ConnectOptions, state: &ServerState| {
+                live::sample(server, state, previous, self.options.timeouts).await
+            };
+            read_keys(self.endpoints, nodes, index, !sampling::needs_ages(&nodes[index]), sample).await
         });
         for (index, sample) in due.into_iter().zip(taken) {
             match (&mut self.nodes[index].samples, sample) {

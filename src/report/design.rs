@@ -12,7 +12,7 @@ use crate::pipeline::example::compile_example;
 use crate::render::environment;
 use crate::servers::catalog::{Engine, Release};
 use crate::servers::value::format_size;
-use crate::sizing::{Estimate, estimate};
+use crate::sizing::{Estimate, KeyspaceSizing, estimate};
 
 fn designs() -> Result<BTreeMap<String, Value>, toml::de::Error> {
     toml::from_str(include_str!("../../schemas/designs.toml"))
@@ -44,6 +44,9 @@ pub(crate) fn proposal(
         let known: Vec<String> = designs.into_keys().collect();
         return Err(format!("there is no use case `{use_case}`; choose one of {}", known.join(", ")).into());
     };
+    if item_size.is_some() && design["bytes"].is_null() {
+        return Err(format!("`{use_case}` has no `--value-size`").into());
+    }
     let render = |deployment: &str, memory: String| {
         let data = json!({
             "name": use_case,
@@ -56,7 +59,7 @@ pub(crate) fn proposal(
         let template = include_str!("../../templates/design.toml.j2");
         Ok::<_, Box<dyn Error>>(environment()?.render_str(template, Serde(data))?)
     };
-    let memory = memory(&render("main", String::new())?, release).ok_or("these sizes are too large")?;
+    let memory = memory(&render("main", String::new())?, release)?;
     render(deployment, format!("{memory} for {count} {} on {release}", field(design, "unit")))
 }
 
@@ -65,14 +68,20 @@ fn size_literal(bytes: u64) -> String {
 }
 
 /// Estimates a keyspace of the deployment `main`, with default settings.
-fn memory(keyspace: &str, release: Release) -> Option<Estimate> {
+fn memory(keyspace: &str, release: Release) -> Result<Estimate, String> {
     let topology = if release.engine == Engine::Memcached { "" } else { "topology = \"standalone\"" };
     let spec = format!(
         "format = 1\nname = \"design\"\nhosts.a.address = \"127.0.0.1\"\n\
          [{}.main]\nversion = \"{}\"\nhosts = [\"a\"]\n{topology}\n{keyspace}",
         release.engine, release.versions
     );
-    let model = compile_example(&spec, &[]).model?;
-    let sizing = estimate(&model).pop()?;
-    Some([sizing.keyspaces.first()?.total(), sizing.tables].into_iter().sum())
+    let compiled = compile_example(&spec, &[]);
+    let mut errors = compiled.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+    let sizing = compiled.model.as_ref().and_then(|model| estimate(model).pop());
+    match (errors.next(), sizing) {
+        (None, Some(sizing)) => {
+            Ok(sizing.keyspaces.iter().map(KeyspaceSizing::total).chain([sizing.tables]).sum())
+        }
+        (error, _) => Err(error.map_or("there is no estimate".to_owned(), |error| error.title.clone())),
+    }
 }

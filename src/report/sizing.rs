@@ -34,7 +34,7 @@ fn deployment(sizing: &Sizing<'_>) -> String {
         table.row([
             keyspace.name.as_str(),
             keyspace.data_type.name(),
-            "",
+            &keyspace.spec.entries.map_or(String::new(), |entries| entries.to_string()),
             "",
             "",
             "unknown",

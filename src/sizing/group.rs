@@ -48,12 +48,16 @@ pub(super) struct Key {
     pub(super) count: u64,
     /// The first elements; at least one. The others are like them.
     pub(super) elements: Vec<Element>,
+    /// The field that the rendered client adds to a hash. `count` includes it, and `elements` does not.
+    pub(super) header: Option<Element>,
 }
 
 impl Key {
     /// The sum of `function` over all elements.
     pub(super) fn sum(&self, function: impl Fn(&Element) -> f64) -> f64 {
-        self.elements.iter().map(function).sum::<f64>() * self.count as f64 / self.elements.len() as f64
+        let count = self.count - u64::from(self.header.is_some());
+        self.elements.iter().map(&function).sum::<f64>() * count as f64 / self.elements.len() as f64
+            + self.header.as_ref().map_or(0.0, function)
     }
 }
 
@@ -106,13 +110,14 @@ impl KeyGroup {
                     .then(|| random.u64(10_u64.pow(length as u32 - 1)..10_u64.pow(length as u32)));
                 Element { length, number, field_length: at_quantile(&self.field_size, random.f64()) }
             };
-            let mut elements: Vec<_> = sizes.iter().cycle().skip(first).take(sampled).map(element).collect();
-            elements.extend(self.header_size.map(|length| Element { length, number: None, field_length: 1 }));
+            let elements = sizes.iter().cycle().skip(first).take(sampled).map(element).collect();
+            let header = self.header_size.map(|length| Element { length, number: None, field_length: 1 });
             Key {
                 index: index as u64,
                 name_length,
-                count: count + u64::from(self.header_size.is_some()),
+                count: count + u64::from(header.is_some()),
                 elements,
+                header,
             }
         })
     }

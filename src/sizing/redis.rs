@@ -293,8 +293,11 @@ fn sparse_bytes(distinct: u64) -> f64 {
 
 /// With how many elements a collection loses its compact encoding. `None` if it keeps it.
 fn outgrows_at(key: &Key, limits: Limits) -> Option<u64> {
-    let too_long =
-        key.elements.iter().position(|element| element.length.max(element.field_length) > limits.value);
+    let too_long = key
+        .header
+        .iter()
+        .chain(&key.elements)
+        .position(|element| element.length.max(element.field_length) > limits.value);
     let too_many = (key.count > limits.entries).then(|| limits.entries + 1);
     too_long.map(|index| index as u64 + 1).into_iter().chain(too_many).min()
 }

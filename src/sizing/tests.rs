@@ -67,3 +67,27 @@ fn sizes_must_fit_the_type() {
         ["`k` is a string, which has no `elements`"]
     );
 }
+
+#[test]
+fn impossible_sizes_are_errors() {
+    for (lines, problem) in [
+        ("type = \"set\"\nelements = 0", "has no elements"),
+        ("key-size = 2", "has longer keys"),
+        ("value-size = \"1gb\"", "512 MB"),
+        ("value-size = 500\nnumeric = true", "19 digits"),
+        ("type = \"list\"\nvalue-size = 100\nelements = 50\nelement-size = 100", "smaller than its elements"),
+    ] {
+        let diagnostics = diagnose(&spec(STANDALONE, &format!("key = \"user:{{id}}\"\n{lines}")));
+        assert!(diagnostics.iter().any(|diagnostic| diagnostic.title.contains(problem)), "{lines}");
+    }
+}
+
+#[test]
+fn the_client_adds_one_field_to_a_hash() {
+    let hash =
+        "key = \"k\"\ntype = \"hash\"\nelements = 100_000\nelement-size = 10\nfield-size = 10\nstrategy = ";
+    let [cached, plain] =
+        ["cache-aside", "none"].map(|strategy| per_server(STANDALONE, &format!("{hash}\"{strategy}\"")).low);
+    // The field lists the names of the others.
+    assert!((1.3e6..1.7e6).contains(&(cached - plain)), "{cached} {plain}");
+}

@@ -42,6 +42,10 @@ impl From<u64> for Sizes {
 
 fn parse_range(text: &str) -> Result<RangeInclusive<u64>, String> {
     let (min, max) = text.split_once("..").unwrap_or((text, text));
+    let has_unit = |size: &str| size.ends_with(char::is_alphabetic);
+    if text.contains('-') || has_unit(max) && !has_unit(min) {
+        return Err("write a range as `100..900`, or with a unit at both ends: `1kb..4kb`".to_owned());
+    }
     let [min, max] = [min, max].map(|size| parse_size(size).map_err(|error| error.to_string()));
     match min?..=max? {
         range if range.is_empty() => Err("write the smaller number first".to_owned()),
@@ -99,8 +103,8 @@ mod tests {
 
     #[test]
     fn ranges_have_units_and_an_order() {
-        assert_eq!((parse_range("16"), parse_range("100..2kb")), (Ok(16..=16), Ok(100..=2048)));
-        for text in ["9..1", "..5", "1..", "-1", "1..2..3", "2000gb"] {
+        assert_eq!((parse_range("16"), parse_range("100b..2kb")), (Ok(16..=16), Ok(100..=2048)));
+        for text in ["9..1", "1..4kb", "1-4kb", "..5", "1..", "-1", "1..2..3", "2000gb"] {
             assert!(parse_range(text).is_err(), "{text}");
         }
     }

@@ -224,7 +224,7 @@ impl Workload {
                             90.0 * random.f64(),
                             60.0 * random.f64(),
                             value,
-                        ))
+                        ));
                     }
                     _ => _ = pipeline.pfadd(&key, random.u64(..)),
                 }

@@ -10,9 +10,10 @@ rule!("attacked-server", group: Health, level: Error, category: "security");
 
 /// The host runs, or trusts, the files in these, also if a container has them mounted below another directory.
 const SYSTEM_DIRS: [&str; 4] = ["spool/cron", "etc/cron.d", "etc/cron.daily", "etc/cron.hourly"];
-const SYSTEM_FILES: [&str; 3] = ["authorized_keys", "crontab", "ld.so.preload"];
+const SYSTEM_FILES: [&str; 6] =
+    ["authorized_keys", "authorized_keys2", ".bashrc", ".profile", "crontab", "ld.so.preload"];
 /// A web shell, or a module that is loaded next.
-const CODE_EXTENSIONS: [&str; 3] = ["php", "jsp", "so"];
+const CODE_EXTENSIONS: [&str; 4] = ["php", "phtml", "jsp", "so"];
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (dir, name) = (Path::new(node.setting("dir")?), node.setting("dbfilename")?);

@@ -21,7 +21,12 @@ const APPLICATION_CATEGORIES: [&str; 4] = ["read", "write", "scripting", "pubsub
 const SAMPLING_COMMANDS: [&str; 5] = ["memory", "object", "scan", "ttl", "type"];
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let is_returned = |error: &str| node.subfield_delta(&format!("errorstat_{error}"), "count") > 0.0;
+    // A script that is refused a command fails with a plain ERR.
+    let is_denied =
+        ["cmd", "key", "channel"].iter().any(|what| node.has_grown(&format!("acl_access_denied_{what}")));
+    let is_returned = |error: &str| {
+        node.subfield_delta(&format!("errorstat_{error}"), "count") > 0.0 || error == "NOPERM" && is_denied
+    };
     let (error, title, fix) =
         match most_rejected(node).zip(ERRORS.into_iter().find(|(error, _)| is_returned(error))) {
             Some((command, (error, fix))) => {

@@ -14,7 +14,7 @@ const MAX_RACING_KEYS: f64 = 2.0;
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let usage = node.key_usage.as_ref()?;
     let (about, keys_per_counted) =
-        if usage.is_complete { ("", 1.0) } else { ("about ", usage.total_keys / usage.counted_keys) };
+        if usage.is_sample { ("about ", usage.total_keys / usage.counted_keys.max(1.0)) } else { ("", 1.0) };
     let mut mismatches = Vec::new();
     for (keyspace, tally) in usage.rows.iter().filter_map(|row| Some((row.keyspace?, &row.tally))) {
         let (name, permanent) = (&keyspace.name.value, (tally.keys - tally.expiring).round());
@@ -26,7 +26,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         let declared = stored_as(keyspace.data_type.value);
         for (found, keys) in tally.types.iter().filter(|(found, _)| **found != declared) {
             let text = format!(
-                "{about}{keys:.0} keys of `{name}` have the type {found}, not {}",
+                "`{name}` is a {}, but has {about}{keys:.0} of type {found}",
                 keyspace.data_type.name()
             );
             mismatches.push((keyspace.data_type.span, text));

@@ -9,6 +9,8 @@ rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
 
 /// Size relative to the largest compact key. Larger keys would not fit a doubled limit either.
 const OUTGROWN_SIZE_RATIO: std::ops::Range<f64> = 2.0..16.0;
+/// In a hash table. A smaller key has few elements, and lost the encoding because one of them is long.
+const MIN_BYTES_PER_ELEMENT: f64 = 16.0;
 const MIN_KEYS: usize = 10;
 /// With more compact keys than this for each outgrown key, the outgrown keys are outliers and are not reported.
 const MAX_COMPACT_PER_OUTGROWN: usize = 20;
@@ -28,12 +30,13 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         };
         let compact = || sizes(["listpack", "ziplist"]);
         let largest = compact().reduce(f64::max)?;
-        let outgrown = sizes(["hashtable", "skiplist"])
-            .filter(|bytes| OUTGROWN_SIZE_RATIO.contains(&(bytes / largest)))
-            .count();
         let names = [old_name.replace("ziplist", "listpack"), old_name.to_owned()];
         let (name, limit) =
             names.iter().find_map(|name| Some((name, node.setting(name)?.parse::<u32>().ok()?)))?;
+        let outgrown = sizes(["hashtable", "skiplist"])
+            .filter(|bytes| OUTGROWN_SIZE_RATIO.contains(&(bytes / largest)))
+            .filter(|bytes| *bytes >= MIN_BYTES_PER_ELEMENT * f64::from(limit))
+            .count();
         (outgrown >= MIN_KEYS
             && MAX_COMPACT_PER_OUTGROWN * outgrown >= compact().count()
             && limit <= MAX_LIMIT_TO_DOUBLE)

@@ -9,8 +9,10 @@ rule!("sentinels-apart", group: Health, level: Warning, category: "availability"
 fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
     node.sentinel()?.monitored.as_ref().ok()?.iter().find_map(|(name, fields)| {
         let known: usize = fields.get("num-other-sentinels")?.parse().ok()?;
-        let monitoring =
-            peers.iter().filter(|peer| peer.sentinel().is_some_and(|state| state.peers.contains_key(name)));
+        let monitoring = peers.iter().filter_map(|peer| peer.sentinel()?.monitored.as_ref().ok()?.get(name));
+        // Two sets can use the same name for different primaries.
+        let monitoring = monitoring
+            .filter(|other| ["ip", "port"].iter().all(|field| other.get(*field) == fields.get(*field)));
         let others = monitoring.count().checked_sub(1).filter(|others| known < *others)?;
         let title = format!(
             "it knows only {known} of the {others} other sentinels of `{name}`, so a failover may fail"

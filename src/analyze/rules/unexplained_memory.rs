@@ -12,13 +12,16 @@ const MIN_FRACTION: f64 = 0.3;
 const MIN_BYTES: f64 = 16.0 * MB;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let usage = node.key_usage.as_ref().filter(|usage| !usage.is_complete)?;
+    let usage = node.key_usage.as_ref().filter(|usage| usage.is_sample)?;
     let bytes = usage.unexplained();
     (bytes >= MIN_BYTES.max(MIN_FRACTION * usage.used_memory)).then(|| {
         let cause = match largest_class(node) {
             Some(class) => format!("INFO keysizes shows {class}"),
             None if usage.keys_in_other_databases > 0.0 => {
-                format!("{} keys are outside database 0", usage.keys_in_other_databases)
+                format!(
+                    "it may be in a few big keys, or in the {} keys outside database 0",
+                    usage.keys_in_other_databases
+                )
             }
             None => "it is probably in a few big keys".to_owned(),
         };

@@ -10,6 +10,7 @@ rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(model.keyspaces.iter().flat_map(sizes_of_other_types));
+    diagnostics.extend(model.keyspaces.iter().filter_map(impossible_size));
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let mut report = |span, problem: &str, help: &str| {
             let title = format!("`{}` {problem}", keyspace.name.value);
@@ -64,6 +65,7 @@ fn sizes_of_other_types(keyspace: &Keyspace) -> impl Iterator<Item = Diagnostic>
     let keys = [
         ("elements", span(&spec.elements), data_type.has_elements()),
         ("element-size", span(&spec.element_size), data_type.has_elements() && data_type != Hyperloglog),
+        ("value-size", span(&spec.value_size), data_type != Hyperloglog),
         ("field-size", span(&spec.field_size), matches!(data_type, Hash | Stream)),
         ("scores", spec.scores.map(|scores| scores.span), data_type == Zset),
         (
@@ -77,4 +79,42 @@ fn sizes_of_other_types(keyspace: &Keyspace) -> impl Iterator<Item = Diagnostic>
         let diagnostic = Diagnostic::new(RULE, span.filter(|_| !applies)?, title);
         Some(diagnostic.help("remove it, or set `type`").owned_by(&keyspace.deployment))
     })
+}
+
+/// Reports the first size that no key can have.
+fn impossible_size(keyspace: &Keyspace) -> Option<Diagnostic> {
+    /// The default `proto-max-bulk-len`.
+    const MAX_STRING_BYTES: u64 = 512 << 20;
+    const MAX_DIGITS: u64 = 19;
+    let spec = &keyspace.spec;
+    let report = |sizes: &Option<Spanned<Sizes>>, is_wrong: &dyn Fn(&Sizes) -> bool, problem: &str| {
+        let span = sizes.as_ref().filter(|sizes| is_wrong(sizes))?.span;
+        let diagnostic = Diagnostic::new(RULE, span, format!("`{}` {problem}", keyspace.name.value));
+        Some(diagnostic.help("correct it; see `cachewright explain memory`").owned_by(&keyspace.deployment))
+    };
+    let single = if keyspace.data_type.has_elements() { &spec.element_size } else { &spec.value_size };
+    let shortest_key = keyspace.key.substitute(|_, _| "1").len() as u64;
+    let is_numeric = spec.numeric.is_some_and(|numeric| numeric.value);
+    let elements = spec.elements.as_ref().zip(spec.element_size.as_ref());
+    let bytes_of_elements = elements.map_or(0, |(count, size)| count.mean().saturating_mul(size.mean()));
+    let is_less_than_elements = |size: &Sizes| size.mean() < bytes_of_elements / 2;
+    report(&spec.elements, &|count| count.largest() == 0, "has no elements")
+        .or_else(|| {
+            report(&spec.key_size, &|size| size.largest() < shortest_key, "has longer keys than that")
+        })
+        .or_else(|| {
+            report(
+                single,
+                &|size| size.largest() > MAX_STRING_BYTES,
+                "has a value above the servers' limit of 512 MB",
+            )
+        })
+        .or_else(|| {
+            report(
+                single,
+                &|size| is_numeric && size.largest() > MAX_DIGITS,
+                "is numeric, but has more than 19 digits",
+            )
+        })
+        .or_else(|| report(&spec.value_size, &is_less_than_elements, "is smaller than its elements"))
 }

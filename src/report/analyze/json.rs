@@ -123,7 +123,7 @@ fn key_usage(analysis: &Analysis<'_>, usage: &KeyUsage<'_>) -> Value {
         })
     };
     json!({
-        "complete": usage.is_complete,
+        "complete": usage.is_complete(),
         "read": number(usage.counted_keys),
         "total": number(usage.total_keys),
         "serverBytes": number(usage.overhead.round()),

@@ -3,6 +3,7 @@
 use anstyle::Style;
 
 use crate::analyze::{Analysis, KeyUsage, UsageRow};
+use crate::diagnostic::pluralize;
 use crate::report::drift::rows::{BOLD, TerminalText};
 use crate::report::table::TextTable;
 use crate::servers::value::format_bytes;
@@ -27,11 +28,15 @@ pub(super) fn write(analysis: &Analysis<'_>, usage: &KeyUsage<'_>, page: &mut Te
     let (shown, others): (Vec<_>, Vec<_>) = usage.rows.iter().enumerate().partition(is_shown);
     for (_, row @ UsageRow { tally, .. }) in shown {
         let declared = match (row.keyspace, analysis.declared_bytes(row)) {
-            (Some(keyspace), Some(bytes)) => format!("{} keys, {bytes}", keyspace.entries()),
+            (Some(keyspace), Some(bytes)) => format!(
+                "{bytes} in {}",
+                pluralize(usize::try_from(keyspace.entries()).unwrap_or(usize::MAX), "key")
+            ),
             (Some(_), None) => "without a size".to_owned(),
             (None, _) => "no".to_owned(),
         };
         let (key_type, ttl) = match tally.types.len() {
+            0 if usage.is_sample => ("not sampled".to_owned(), "-".to_owned()),
             0 => ("-".to_owned(), "-".to_owned()),
             1 => (tally.main_type().to_string(), percent(tally.expiring, tally.keys)),
             _ => ("mixed".to_owned(), percent(tally.expiring, tally.keys)),
@@ -43,14 +48,14 @@ pub(super) fn write(analysis: &Analysis<'_>, usage: &KeyUsage<'_>, page: &mut Te
             others.iter().fold((0.0, 0.0), |sum, (_, row)| (sum.0 + row.tally.keys, sum.1 + row.tally.bytes));
         add([&format!("({} more)", others.len()), "", &format!("{keys:.0}"), "", "no"], Some(bytes));
     }
-    add(["(server)", "", "", "", ""], Some(usage.overhead));
+    add(["(overhead)", "", "", "", ""], Some(usage.overhead));
     if usage.unexplained() > 0.0 {
         add(["(unexplained)", "", "", "", ""], Some(usage.unexplained()));
     }
-    let source = if usage.is_complete {
-        format!("all {} keys", usage.counted_keys)
-    } else {
-        format!("a sample of {} of {} keys", usage.counted_keys, usage.total_keys)
+    let source = match (usage.is_sample, usage.counted_keys, usage.total_keys) {
+        (true, counted, total) => format!("a sample of {counted} of {total} keys"),
+        (false, counted, total) if counted < total => format!("{counted} of {total} keys"),
+        (false, counted, _) => format!("all {counted} keys"),
     };
     page.blank_line();
     page.paragraph(

@@ -90,6 +90,12 @@ fn a_full_scan_reads_all_databases_of_a_replica_at_its_rate() {
     assert!(!primary.command_text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
     // Its own commands are not hits.
     assert!(analyze(&[&url_arg(replica)]).1["metrics"]["hitRate"].is_null());
+
+    let both = [&url_arg(primary), &url_arg(replica), "--full"];
+    run(replica, "ACL SETUSER default -memory");
+    assert_eq!(analyze(&both).1["keys"]["complete"], true);
+    run(primary, "ACL SETUSER default -select");
+    assert_eq!(analyze(&both).0, 3);
 }
 
 #[test]
@@ -118,11 +124,13 @@ fn imported_keyspaces_describe_the_keys() {
     run_repeatedly(&node, 300, "SET session:# x EX 1800");
     run_repeatedly(&node, 200, "HSET user:{#}:cart item 1");
     run_repeatedly(&node, 100, "SET # x");
+    run_repeatedly(&node, 50, "SADD bull:{mail}:job-#a x");
+    run(&node, "SET reset:alice@example.com x");
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("shop.toml").display().to_string();
     assert_eq!(run_in(dir.path(), &["import", &url_arg(&node), "--keyspaces", "-o", &path]).code, Some(0));
     let spec = std::fs::read_to_string(&path).unwrap();
-    insta::assert_snapshot!("keyspaces", spec[spec.find("# About").unwrap()..]);
+    insta::assert_snapshot!("keyspaces", spec[spec.find("\n# About").unwrap()..]);
     let result = analyze(&[&path]).1;
     assert_eq!(pattern(&result, "user:{*}:cart")["keyspace"], "user-cart");
     let report = run_in(dir.path(), &["analyze", &path, "--for=100ms"]).out;

@@ -114,6 +114,7 @@ fn memory_is_unused_after_a_week() {
         samples: Ok(Vec::new()),
         keyspaces: Vec::new(),
         key_usage: None,
+        has_failed_scan: false,
         config_findings: Vec::new(),
         hot_keys: Ok(Vec::new()),
     }];
