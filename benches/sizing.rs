@@ -35,7 +35,7 @@ fn main() {
         if error.abs() > GOAL_PERCENT {
             println!("{error:+.1}% on {}: {workload:?}", server.server());
         }
-        for row in [server.server().to_string(), format!("type {}", workload.data_type), "~ all".to_owned()] {
+        for row in [server.server().to_string(), format!("type {}", workload.data_type), "all".to_owned()] {
             errors.entry(row).or_default().push(error.abs());
         }
     };

@@ -10,7 +10,7 @@ use crate::servers::errors::{self, pages};
 
 const GUIDES: &[(&str, &str)] = pages! { "":
     "analyze" "apply" "check" "cluster" "diff" "drift" "editor" "guide" "hit-rate" "hosts" "import" "install"
-    "integrations" "json" "keyspaces" "language" "memory" "performance" "platforms" "rollout" "secrets" "templates" "tutorial"
+    "integrations" "json" "keyspaces" "language" "libraries" "memory" "performance" "platforms" "rollout" "secrets" "templates" "tutorial"
     "upgrade" "versions"
 };
 

@@ -43,8 +43,6 @@ pub(super) struct Layout {
     pub(super) stream_header: u64,
     /// The minimum size of a stream's last node.
     pub(super) stream_preallocation: u64,
-    /// The typical length of a score that is not a whole number.
-    pub(super) float_chars: u64,
     pub(super) hyperloglog_growth: Growth,
     pub(super) cluster: Cluster,
 }

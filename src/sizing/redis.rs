@@ -21,6 +21,8 @@ const LIST_NODE_LIMIT: u64 = 8192;
 const STREAM_ENTRY_BYTES: u64 = 9;
 /// What a node adds to the radix tree of its stream.
 const RADIX_BYTES_PER_NODE: f64 = 50.0;
+/// A score with a fraction is stored as text, with up to 17 digits.
+const FLOAT_CHARS: u64 = 18;
 const HYPERLOGLOG_REGISTERS: f64 = 16_384.0;
 const DENSE_HYPERLOGLOG_BYTES: u64 = 12_304;
 
@@ -207,7 +209,7 @@ impl Store {
                 Scores::Integers => 5,
                 Scores::Seconds => 6,
                 Scores::Milliseconds => 10,
-                Scores::Floats => packing.text(self.layout.float_chars),
+                Scores::Floats => packing.text(FLOAT_CHARS),
             };
             return self.packed(key, |member| packing.element(member) + score);
         };

@@ -24,6 +24,7 @@ mod harness;
 mod import;
 mod import_live;
 mod keyspaces;
+mod libraries;
 mod memcached_conformance;
 mod platforms;
 mod random_specs;

@@ -263,9 +263,13 @@ impl Workload {
             server.command(&["CONFIG", "SET", name, &value.to_string()]);
         }
         send(server, commands, *count);
+        // A high `hz` finishes rehashing sooner.
+        server.command(&["CONFIG", "SET", "hz", "500"]);
         let full = settled_memory(server);
         server.command(&["FLUSHALL"]);
-        full - settled_memory(server)
+        let empty = settled_memory(server);
+        server.command(&["CONFIG", "SET", "hz", "10"]);
+        full - empty
     }
 }
 
@@ -274,8 +278,7 @@ pub(crate) fn start(server: &Server, is_cluster: bool) -> RunningServer {
     if server.engine == Engine::Memcached {
         return server.launch().arg("--memory-limit=1024").start();
     }
-    // A high `hz` finishes rehashing sooner.
-    let lines = ["hz 500", "save \"\"", "slowlog-max-len 0"];
+    let lines = ["save \"\"", "slowlog-max-len 0"];
     if !is_cluster {
         return server.launch().lines(lines).start();
     }

@@ -9,9 +9,9 @@ rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, 
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let applications = model.applications().into_values().flatten();
-    for Application { deployment, user, grants, .. } in
-        applications.filter(|application| application.spec.rules.is_none() && application.user.rules_valid)
-    {
+    for Application { deployment, user, grants, .. } in applications.filter(|application| {
+        application.spec.rules.is_none() && application.spec.library.is_none() && application.user.rules_valid
+    }) {
         let (selector, writes) =
             (&deployment.permissions(user).root, grants.iter().any(|grant| grant.can_write));
         for other in model.keyspaces_in(&deployment.name) {

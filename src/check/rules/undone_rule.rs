@@ -25,7 +25,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports one finding for each ACL rule that cancels earlier ACL rules of the user.
 fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
     let mut cancelled_by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for index in 0..user.rules.len() {
+    // What keyspaces need is left to `uncovered-keyspace`.
+    let keyspaces =
+        || deployment.spec.users.get(&user.name).into_iter().flat_map(|spec| spec.keyspace_names());
+    for index in
+        (0..user.rules.len()).filter(|index| keyspaces().all(|name| name.span != user.rules[*index].span))
+    {
         let cancelling = cancelling_rule(deployment, user, index);
         if let Some(cancelling) =
             cancelling.filter(|_| !is_revoked_peer_command(model, deployment, user, &user.rules[index].value))

@@ -201,6 +201,7 @@ impl Lowering<'_> {
         let decoded = [
             ("passwords", user.passwords.is_some()),
             ("rules", user.rules.is_some()),
+            ("library", user.library.is_some()),
             ("enabled", user.enabled.is_some()),
             ("keyspaces", user.keyspaces.is_some()),
             ("reads", user.reads.is_some()),

@@ -1,5 +1,5 @@
-//! Derives ACL rules from a user's keyspaces: the commands that `templates/clients/runtime.py` sends, or those of the
-//! data type.
+//! Derives ACL rules from a user's libraries and keyspaces. For a keyspace, they are the commands that
+//! `templates/clients/runtime.py` sends, or those of the data type.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -8,13 +8,18 @@ use serde::Deserialize;
 
 use super::derived::{allow_command, supports_channel_acls};
 use crate::diagnostic::Spanned;
-use crate::model::Grant;
+use crate::model::{Grant, Library};
 use crate::servers::catalog::{Target, Version, acl};
 use crate::servers::text::acl::AclRule;
 use crate::spec::{DataType, KeyTemplate};
 
+/// What ordinary clients send when they connect or check a connection. redis-py 8 tries `MAINT_NOTIFICATIONS`, which
+/// Redis 6 logs as a denial and later versions as an unknown command.
+const CONNECTION_COMMANDS: &str = "client|maint_notifications client|setinfo client|setname ping select";
+
 #[derive(Deserialize)]
 struct TypeCommands {
+    also: Option<String>,
     read: String,
     write: String,
 }
@@ -56,31 +61,46 @@ impl RequiredPermissions {
             commands.extend((keyspace.data_type.value == DataType::Hash).then_some(("hgetall", "hset")));
             commands.extend(keyspace.queue_key().map(|_| ("hget", "eval hdel hscan hset time")));
         } else {
+            let own = &COMMANDS_BY_TYPE[keyspace.data_type.name()];
+            let others = own.also.as_deref().into_iter().chain(["any"]).map(|name| &COMMANDS_BY_TYPE[name]);
             commands.extend(
-                ["any", keyspace.data_type.name()].map(|name| {
-                    (COMMANDS_BY_TYPE[name].read.as_str(), COMMANDS_BY_TYPE[name].write.as_str())
-                }),
+                others.chain([own]).map(|commands| (commands.read.as_str(), commands.write.as_str())),
             );
         }
         commands.extend(keyspace.waits_for_replica().then_some(("", "wait")));
         commands.extend(in_cluster.then_some(("asking cluster|slots command", "")));
-        let names = commands
-            .iter()
-            .flat_map(|(read, write)| [*read, if writes { write } else { "" }])
-            .flat_map(str::split_whitespace);
-        let commands =
-            names.map(|name| name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub))));
-        let exists = |name: &str| {
-            name.contains('.')
-                || acl::command(target, name, None)
-                    .is_some_and(|command| command.at(target.versions.first).is_some())
-        };
-        RequiredPermissions { commands: commands.filter(|(name, _)| exists(name)).collect(), keys }
+        let names = commands.iter().flat_map(|(read, write)| [*read, if writes { write } else { "" }]);
+        RequiredPermissions {
+            commands: names.flat_map(|names| existing_commands(names, target)).collect(),
+            keys,
+        }
     }
 }
 
-/// The ACL rules for `grants`. Each has the span of the first grant that needs it.
-pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> Vec<Spanned<AclRule>> {
+/// Splits names such as `get client|setname`, and leaves out what the oldest target version lacks.
+fn existing_commands(
+    names: &'static str,
+    target: &Target,
+) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
+    let version = target.versions.first;
+    let commands = names
+        .split_whitespace()
+        .map(|name| name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub))));
+    commands.filter(move |(name, sub)| {
+        // Before 7.0, a rule can name any first argument.
+        let sub = sub.filter(|_| version >= Version::new(7, 0, 0));
+        name.contains('.')
+            || acl::command(target, name, sub).is_some_and(|command| command.at(version).is_some())
+    })
+}
+
+/// The ACL rules for `grants` and `libraries`. Each has the span of the first one that needs it.
+pub(super) fn rules(
+    grants: &[Grant<'_>],
+    libraries: impl Iterator<Item = Spanned<&'static Library>>,
+    target: &Target,
+    in_cluster: bool,
+) -> Vec<Spanned<AclRule>> {
     let version = target.versions.first;
     let (mut keys, mut commands) = (BTreeMap::new(), BTreeMap::new());
     for grant in grants {
@@ -94,22 +114,39 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
             commands.entry(command).or_insert(grant.span);
         }
     }
+    let mut channels = BTreeMap::new();
+    for Spanned { value: library, span } in libraries {
+        keys.extend(library.keys.iter().map(|pattern| (pattern.clone(), (span, true))));
+        channels.extend(library.channels().map(|pattern| (pattern, span)));
+        let lists = library.cluster.iter().filter(|_| in_cluster).chain([&library.commands]);
+        for command in lists.flat_map(|names| existing_commands(names, target)) {
+            commands.entry(command).or_insert(span);
+        }
+    }
+    let Some(first) = commands.values().min().copied() else { return Vec::new() };
+    for command in existing_commands(CONNECTION_COMMANDS, target) {
+        commands.entry(command).or_insert(first);
+    }
     let all = keys.clone();
     keys.retain(|pattern, (_, write)| {
         !all.iter().any(|(other, (_, other_writes))| {
             other != pattern && *other_writes >= *write && covers(other, pattern)
         })
     });
-    let channels = grants
-        .first()
-        .filter(|_| supports_channel_acls(version))
-        .map(|first| Spanned::new(AclRule::ResetChannels, first.span));
-    let keys = keys.into_iter().map(|(pattern, (span, write))| {
-        Spanned::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span)
+    let channels = channels
+        .into_iter()
+        .map(|(pattern, span)| Spanned::new(AclRule::Channel(pattern.into_bytes()), span));
+    let channels = [Spanned::new(AclRule::ResetChannels, first)]
+        .into_iter()
+        .chain(channels)
+        .filter(|_| supports_channel_acls(version));
+    let keys = keys.into_iter().map(|(pattern, (span, write))| match pattern.as_str() {
+        "*" => Spanned::new(AclRule::AllKeys, span),
+        _ => Spanned::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span),
     });
     let commands =
         commands.into_iter().map(|((name, sub), span)| Spanned::new(allow_command(name, sub), span));
-    channels.into_iter().chain(keys).chain(commands).collect()
+    channels.chain(keys).chain(commands).collect()
 }
 
 /// Whether one of our patterns matches all keys of another: `page:*` covers `page:*#version`.

@@ -72,30 +72,16 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
         let passwords = spec.value.passwords.as_ref().map(|list| list.value.0.clone()).unwrap_or_default();
         let rules = vec![enabled_rule(&spec.value, name.span)];
         let mut user = User::new(name.clone(), passwords, rules, None);
-        match (derived.iter().find(|derived| derived.name.value == name.value), &spec.value.rules) {
-            (Some(derived), None) => merge(&mut user, derived),
+        let login = derived.iter().find(|derived| derived.name.value == name.value);
+        match (login, &spec.value.rules) {
             (Some(derived), Some(rules)) => {
                 user.rules_valid = false;
                 user_diagnostics.push(explicit_rules_conflict(derived, rules.span));
             }
-            (None, Some(_)) => {
-                let before = user_diagnostics.len();
-                user.rules.extend(rules::parse_and_validate(
-                    inputs,
-                    name,
-                    &spec.value,
-                    &mut user_diagnostics,
-                ));
-                user.rules_valid = user_diagnostics.len() == before;
-            }
-            (None, None) => {
-                let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
-                let is_known = |name: &Spanned<String>| {
-                    grants.iter().any(|grant| grant.keyspace.name.value == name.value)
-                };
-                user.rules_valid = spec.keyspace_names().all(is_known);
-                user.rules.extend(keyspaces::rules(&grants, inputs.target, inputs.in_cluster));
-            }
+            _ => add_application_rules(&mut user, spec, inputs, &mut user_diagnostics),
+        }
+        if let Some(derived) = login.filter(|_| spec.rules.is_none()) {
+            merge(&mut user, derived);
         }
         users.push(user);
     }
@@ -114,17 +100,42 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
         }
     }
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
-    if let Some(service) = inputs.platform.service() {
-        let has_own_rules =
-            |user: &User| inputs.declared_users.get(&user.name).is_some_and(|spec| spec.rules.is_some());
-        for user in users.iter_mut().filter(|user| !has_own_rules(user)) {
-            user.rules.retain(|rule| !matches!(&rule.value, AclRule::Command { name, sub, .. } if service.blocks(name, sub.as_deref())));
-        }
+    for user in users.iter_mut().filter(|user| user.derived_from.is_some()) {
+        user.rules.retain(|rule| !is_blocked(rule, inputs.platform));
     }
     for diagnostic in user_diagnostics {
         diagnostics.push(diagnostic.owned_by(inputs.deployment));
     }
     users
+}
+
+/// Adds the rules for a user's keyspaces and libraries, followed by its own.
+fn add_application_rules(
+    user: &mut User,
+    spec: &UserSpec,
+    inputs: &UserInputs<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
+    let is_known =
+        |name: &Spanned<String>| grants.iter().any(|grant| grant.keyspace.name.value == name.value);
+    let derived = keyspaces::rules(&grants, spec.libraries(), inputs.target, inputs.in_cluster);
+    user.rules.extend(derived.into_iter().filter(|rule| !is_blocked(rule, inputs.platform)));
+    let before = diagnostics.len();
+    let own = rules::parse_and_validate(inputs, &user.name, spec, diagnostics);
+    // Servers reject a pattern after `~*`.
+    let mut has_all_keys = user.rules.iter().any(|rule| rule.value == AclRule::AllKeys);
+    user.rules.extend(own.into_iter().filter(|rule| {
+        has_all_keys &= !matches!(rule.value, AclRule::ResetKeys | AclRule::Reset);
+        !(has_all_keys && matches!(rule.value, AclRule::KeyPattern { .. }))
+    }));
+    user.rules_valid = diagnostics.len() == before && spec.keyspace_names().all(is_known);
+}
+
+/// Whether a managed service lacks the command of a rule.
+fn is_blocked(rule: &AclRule, platform: Platform) -> bool {
+    let AclRule::Command { name, sub, .. } = rule else { return false };
+    platform.service().is_some_and(|service| service.blocks(name, sub.as_deref()))
 }
 
 fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {

@@ -212,8 +212,11 @@ record! {
     pub struct UserSpec {
         /// Its passwords: one, or a list. Use two while you rotate a password.
         passwords: optional OneOrMany<UserPassword>,
-        /// Its ACL rules: a string with spaces between them, or a list (derived from its keyspaces if absent).
+        /// Its ACL rules: a string with spaces between them, or a list. They follow those that are derived from its
+        /// keyspaces and libraries.
         rules: optional OneOrMany<String>,
+        /// The library that logs in as this user, or a list. The user gets its permissions.
+        library: optional OneOrMany<LibraryName>,
         /// Whether it can log in (true if absent).
         enabled: optional bool,
         /// The keyspaces that it reads and writes. It gets a client for them.
@@ -226,6 +229,25 @@ record! {
         /// How many processes log in as this user (1 if absent).
         #[validate(range(min = 1, max = 1_000_000, message = "1 to 1,000,000 processes"))]
         processes: optional i64,
+    }
+}
+
+choice! {
+    /// A library with known needs.
+    "a library"
+    pub enum LibraryName {
+        /// Background jobs for Ruby.
+        Sidekiq = "sidekiq",
+        /// Tasks for Python, as broker and as result backend.
+        Celery = "celery",
+        /// Jobs for Python.
+        Rq = "rq",
+        /// Jobs for Node.js and Python.
+        Bullmq = "bullmq",
+        /// Django's built-in cache backend.
+        Django = "django",
+        /// The exporter for Prometheus.
+        RedisExporter = "redis-exporter",
     }
 }
 

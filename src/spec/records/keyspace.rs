@@ -84,7 +84,7 @@ impl DataType {
 }
 
 choice! {
-    /// The scores of a sorted set, which take 5 to 22 bytes in a small one.
+    /// The scores of a sorted set, which take 5 to 20 bytes in a small one.
     "a kind of score"
     pub enum Scores {
         /// Whole numbers up to a few million.

@@ -21,8 +21,8 @@ pub(crate) use common::{
     ObserverSpec, Purpose, Survives,
 };
 pub use common::{BuildSpec, CredentialsSpec, HostSpec, LintSpec, NodeSpec, ProfileSpec, TlsSpec};
+pub(crate) use deployment::{LibraryName, PinRole, Replicas, TopologyKind};
 pub use deployment::{MonitorSpec, PinSpec, RedisSpec, UserSpec};
-pub(crate) use deployment::{PinRole, Replicas, TopologyKind};
 pub(crate) use facts::FactsSpec;
 pub(crate) use integrations::McpSpec;
 pub(crate) use keyspace::{DataType, KeyspaceSpec, Scores, Strategy};

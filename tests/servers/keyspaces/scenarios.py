@@ -293,7 +293,9 @@ async def every_right_is_needed_and_nothing_else_is_allowed():
         for node, way, other in (target, "IMPORTING", source), (source, "MIGRATING", target):
             await node.execute_command("CLUSTER", "SETSLOT", slot, way, await other.execute_command("CLUSTER", "MYID"))
     [rules] = [line.split()[2:] for line in await nodes[0].acl_list() if line.startswith("user app ")]
-    rights = [rule for rule in rules if rule[0] in "+~%"]
+    # These are for other clients with the same login.
+    ordinary = ("+client|", "+ping", "+select")
+    rights = [rule for rule in rules if rule[0] in "+~%" and not rule.startswith(ordinary)]
     # The others are the same as on a single server.
     rights = [right for right in rights if len(nodes) == 1 or right in ("+wait", "+asking", "+command", "+cluster|slots")]
     for right in [*rights, None]:
