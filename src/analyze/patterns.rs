@@ -11,7 +11,7 @@ const WORD_SEPARATORS: [char; 3] = ['_', '-', '.'];
 const MAX_BRANCHES: usize = 48;
 /// A word that was seen this often by then is fixed text.
 const MIN_FIXED_COUNT: u64 = 8;
-/// Later parts of a key are not told apart.
+/// The rest of a longer key counts as one parameter.
 const MAX_DEPTH: usize = 10;
 /// Bounds the memory, whatever the names are.
 const MAX_NODES: usize = 20_000;

@@ -58,6 +58,7 @@ fn each_risk_needs_its_own_flag() {
 
     // Stopping it is no way around the flags.
     site.signal("h1", "TERM");
+    until("it has stopped", || site.run(&["apply", "--dry-run"]).out.contains("start h1"));
     site.spec.set("maxmemory", "\"8mb\"");
     assert_refused(&site.run(&["apply", "--yes"]), "--allow unchecked");
 }
