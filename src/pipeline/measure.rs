@@ -15,7 +15,7 @@ use crate::live::{
 use crate::model::{AnyNode, Keyspace, Model};
 use crate::spec::Date;
 
-/// A full scan at this rate takes about a tenth of a server's time.
+/// About a fifth of the rate of an unlimited scan over loopback.
 pub(crate) const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
 const TICK: Duration = Duration::from_secs(1);
 

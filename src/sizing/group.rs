@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::spec::{DataType, Scores, Sizes};
 
-/// The number of elements to simulate for a group. It takes about a millisecond, and the error is below 1%.
+/// The number of elements to simulate for a group. More would slow down every `check`.
 const SAMPLED_ELEMENTS: u64 = 1 << 15;
 const SAMPLED_KEYS: RangeInclusive<u64> = 128..=2048;
 /// Each key gets at least this many, so that the largest element of a compact collection is realistic.

@@ -5,8 +5,8 @@ use super::{Bound, assumptions, bytes_per_entry, known_and_unknown, stores};
 use crate::model::{Deployment, Keyspace, Model};
 use crate::spec::DataType;
 
-/// Each command searches a compact collection from its start, and each write copies it. Up to these sizes, that
-/// takes a few microseconds.
+/// Each command searches a compact collection from its start, and each write copies it. So higher limits cost
+/// CPU time, and are not suggested.
 const MAX_LIMITS: Limits = Limits { entries: 1024, value: 1024 };
 const MAX_COMPACT_BYTES: f64 = 32_768.0;
 
