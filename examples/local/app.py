@@ -1,61 +1,77 @@
-"""An HTTP API with a slow database and a cache, and a tour of it. demo.sh runs it."""
+"""A FastAPI application with a slow database and a cache. README.md shows how to run it."""
 
-import logging
-import os
-import signal
+import contextlib
 import sqlite3
-import sys
-import threading
+import tempfile
 import time
-from http.client import HTTPConnection
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from collections.abc import Iterator
+from typing import Annotated
 
-import msgspec
-from shop import blocking, blocking_with, user, user_profile  # rendered from app.toml
+from fastapi import Depends, FastAPI, HTTPException, Query
+from pydantic import BaseModel
+from shop import Stats, category, product  # rendered from app.toml
 
-database = sqlite3.connect(":memory:", check_same_thread=False)
-database.executescript("CREATE TABLE users (id, name); INSERT INTO users VALUES (42, 'Ada')")
+directory = tempfile.TemporaryDirectory()
+DATABASE = f"{directory.name}/shop.db"
+with contextlib.closing(sqlite3.connect(DATABASE)) as setup:
+    setup.executescript("""
+        CREATE TABLE categories (category_id PRIMARY KEY, category);
+        CREATE TABLE products (id PRIMARY KEY, name, in_stock, category_id);
+        INSERT INTO categories VALUES (1, 'Tea'), (2, 'Cups');
+        INSERT INTO products VALUES (1, 'Assam', 1, 1), (2, 'Sencha', 0, 1), (3, 'Mug', 1, 2);
+    """)
 
 
-class Profile(msgspec.Struct):
+def connect() -> Iterator[sqlite3.Connection]:
+    with contextlib.closing(sqlite3.connect(DATABASE, check_same_thread=False)) as db:
+        db.row_factory = sqlite3.Row
+        yield db
+
+
+Database = Annotated[sqlite3.Connection, Depends(connect)]
+api = FastAPI()
+
+
+class Product(BaseModel):
     name: str
+    in_stock: bool
+    category_id: int
+    category: str
 
 
-@user_profile.source
-def load(user_id: int) -> Profile | None:
+@product.batch_source
+def load_products(ids: list[int], db: sqlite3.Connection) -> dict[int, Product]:
     time.sleep(0.2)  # an expensive query
-    row = database.execute("SELECT name FROM users WHERE id = ?", [user_id]).fetchone()
-    return Profile(*row) if row else None
+    query = f"SELECT * FROM products JOIN categories USING (category_id) WHERE id IN ({','.join('?' * len(ids))})"
+    return {row["id"]: Product(**row) for row in db.execute(query, ids)}
 
 
-class Api(BaseHTTPRequestHandler):
-    def do_GET(self):
-        profile = blocking(user_profile(user_id=int(self.path[1:])))
-        self.send_response_only(200 if profile else 404)
-        self.end_headers()
-        self.wfile.write(msgspec.json.encode(profile))
-
-    def do_PUT(self):
-        user_id, name = int(self.path[1:]), self.rfile.read(int(self.headers["Content-Length"])).decode()
-        with blocking_with(user.changing(user_id=user_id)), database:
-            database.execute("UPDATE users SET name = ? WHERE id = ?", [name, user_id])
-        self.send_response_only(204)
-        self.end_headers()
+@api.get("/products/{product_id}")
+def get_product(product_id: int, db: Database) -> Product:
+    if found := load_products([product_id], db):
+        return found[product_id]
+    raise HTTPException(404)
 
 
-def show(what, method="GET", body=None):
-    start, connection = time.monotonic(), HTTPConnection(*api.server_address)
-    connection.request(method, "/42", body)
-    answer = connection.getresponse().read().decode()
-    print(f"{what:24} {method} /42 {answer or body:17} {1000 * (time.monotonic() - start):4.0f} ms  {user_profile.stats}")
+@api.get("/products")
+def get_products(id: Annotated[list[int], Query()], db: Database) -> list[str]:
+    return [f"{one.category}/{one.name}" for one in load_products(id, db).values()]
 
 
-logging.disable(logging.WARNING)
-api = HTTPServer(("127.0.0.1", 0), Api)
-threading.Thread(target=api.serve_forever, daemon=True).start()
-show("a miss")
-show("a hit")
-show("a change invalidates it", "PUT", "Grace")
-show("so the next read loads")
-os.kill(int(sys.argv[1]), signal.SIGKILL)
-show("the cache is killed")
+@api.put("/products/{product_id}")
+def rename_product(product_id: int, name: str, db: Database) -> str:
+    with product.changing(product_id), db:  # `db` commits inside the block
+        db.execute("UPDATE products SET name = ? WHERE id = ?", [name, product_id])
+    return name
+
+
+@api.put("/categories/{category_id}")
+def rename_category(category_id: int, name: str, db: Database) -> str:
+    with category.changing(category_id), db:
+        db.execute("UPDATE categories SET category = ? WHERE category_id = ?", [name, category_id])
+    return name
+
+
+@api.get("/stats")
+def get_stats() -> Stats:
+    return product.stats

@@ -14,6 +14,7 @@ use crate::apply::local::LocalFleet;
 use crate::change::Risk;
 use crate::diagnostic::pluralize;
 use crate::plan::Goal;
+use crate::render::local_clients;
 use crate::report;
 
 const WAIT: Duration = Duration::from_mins(1);
@@ -50,6 +51,11 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
     };
     let exit = apply::run(&spec, &[], &run, &|_| Ok(Goal::Everything), output);
     if let (Exit::Clean, Some(fleet)) = (exit, &spec.local) {
+        match local_clients(&spec.model, &fleet.secrets_dir()).map(|files| fleet.write_clients(&files)) {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => return output.usage_error(&error),
+            Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
+        }
         let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
         output.print(report::local::how_to_connect(&spec.model, fleet, path));
     }

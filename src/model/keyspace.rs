@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Deployment, Model, User};
 use crate::diagnostic::{Span, Spanned};
-use crate::spec::{DataType, KeyTemplate, KeyspaceSpec, Strategy, UserSpec};
+use crate::spec::{DataType, KeyTemplate, KeyspaceSpec, Strategy, UserSpec, ValueEncoding};
 
 const DEFAULT_POOL_SIZE: i64 = 20;
 
@@ -17,7 +17,7 @@ pub struct Keyspace {
     pub key: Spanned<KeyTemplate>,
     pub data_type: Spanned<DataType>,
     pub strategy: Spanned<Strategy>,
-    /// Tag parameters inherit their types from `key`.
+    /// Those in `tags`, then those in `value-tags`. Their parameters inherit their types from `key`.
     pub tags: Vec<Tag>,
     pub spec: KeyspaceSpec,
 }
@@ -28,6 +28,11 @@ pub struct Tag {
     /// An identifier built from the template's literal parts: `user` for `user:{user_id}`.
     pub name: String,
     pub key: Spanned<KeyTemplate>,
+    /// Whether this keyspace takes the parameters from its values.
+    pub is_from_value: bool,
+    /// The key of a version that every invalidation of this tag deletes, whatever its parameters. A loader reads it
+    /// before it knows the value. Only set if some keyspace takes the tag from its values.
+    pub family_key: Option<String>,
 }
 
 impl Tag {
@@ -50,16 +55,34 @@ impl Keyspace {
 
     /// The key of the hash that queues write-behind updates.
     pub(crate) fn queue_key(&self) -> Option<String> {
-        let key = self.key.substitute(|_, _| "{");
-        let prefix = key.split('{').next().unwrap_or_default();
-        (self.strategy.value == Strategy::WriteBehind).then(|| format!("{prefix}#{}#queue", self.name.value))
+        let is_queued = self.strategy.value == Strategy::WriteBehind;
+        is_queued.then(|| format!("{}#{}#queue", self.key.prefix(), self.name.value))
+    }
+
+    pub(crate) fn encoding(&self) -> ValueEncoding {
+        self.spec.encoding.map_or(ValueEncoding::Json, |encoding| encoding.value)
+    }
+
+    /// Whether the rendered client can change single fields of its entries.
+    pub(crate) fn has_partial_updates(&self) -> bool {
+        self.data_type.value == DataType::Hash
+            && matches!(self.strategy.value, Strategy::CacheAside | Strategy::WriteThrough)
+            && self.spec.partial_updates.is_some_and(|updates| updates.value)
+    }
+
+    pub(crate) fn key_tags(&self) -> impl Iterator<Item = &Tag> {
+        self.tags.iter().filter(|tag| !tag.is_from_value)
+    }
+
+    pub(crate) fn value_tags(&self) -> impl Iterator<Item = &Tag> {
+        self.tags.iter().filter(|tag| tag.is_from_value)
     }
 
     /// Whether the rendered client stores this key for it: a version, a lock or a queue.
     pub(crate) fn has_helper(&self, key: &str) -> bool {
         let Some((base, _)) = key.split_once('#').filter(|_| self.is_cached()) else { return false };
         self.key.matches(base)
-            || self.tags.iter().any(|tag| tag.key.matches(base))
+            || self.tags.iter().any(|tag| tag.key.matches(base) || tag.family_key.as_deref() == Some(key))
             || self.queue_key().is_some_and(|queue| key.starts_with(&queue))
     }
 

@@ -43,6 +43,7 @@ mod users_acl;
 pub use artifact::{Artifact, InstallPolicy, SecretLocation};
 pub(crate) use bootstrap::client_binary;
 pub use bytes::{Bytes, sha256_hex};
+pub(crate) use clients::{PYTHON_DIR, local_clients};
 pub(crate) use containers::{COMPOSE_FILE, image, project_name, workloads};
 pub use data::{RECORDS, RecordDoc};
 pub(crate) use endpoint::{meet_address, port_setting, text_setting};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::apply::local::LocalFleet;
 use crate::live::declared_address;
-use crate::model::{AnyNode, Model, Topology, User};
+use crate::model::{AnyNode, Model, Topology, User, identifier};
 use crate::render::client_binary;
 use crate::spec::SecretRef;
 
@@ -20,6 +20,7 @@ pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Pa
         let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
         text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
     }
+    text.extend(python_command(model, &nodes, fleet));
     let _ = write!(
         text,
         "\nMemory limits above 32 MB are scaled down here.\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down{}` deletes everything.\n",
@@ -27,6 +28,24 @@ pub(crate) fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Pa
         spec.map(|path| format!(" {}", path.display())).unwrap_or_default()
     );
     text
+}
+
+fn python_command(model: &Model, nodes: &[AnyNode<'_>], fleet: &LocalFleet) -> Option<String> {
+    let users: Vec<String> = model.applications().into_keys().map(identifier).collect();
+    let mut variables = format!("PYTHONPATH={}", fleet.python_dir().display());
+    // All local servers share one certificate.
+    let certificate = nodes
+        .iter()
+        .filter_map(AnyNode::tls)
+        .find_map(|tls| tls.cert_file.as_ref().zip(tls.key_file.as_ref()));
+    if let Some((cert, key)) = certificate {
+        let _ = write!(variables, " CACHE_TLS_CERT={} CACHE_TLS_KEY={}", cert.value, key.value);
+    }
+    let first = users.first()?;
+    Some(format!(
+        "\nPython clients for these servers: {}\n  {variables} python3 -i -c 'import {first}'\n",
+        users.join(" ")
+    ))
 }
 
 fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {

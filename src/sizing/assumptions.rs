@@ -2,8 +2,8 @@
 
 use super::Bound;
 use super::group::KeyGroup;
-use crate::model::Keyspace;
-use crate::spec::{DataType, KeyTemplate, Scores, Sizes};
+use crate::model::{Keyspace, Tag};
+use crate::spec::{DataType, KeyTemplate, ParameterType, Scores, Sizes};
 
 /// The length of a parameter that is text: from a short name to a UUID.
 const TEXT_PARAMETER: [u64; 2] = [8, 36];
@@ -12,9 +12,12 @@ const MAX_DIGITS: u64 = 10;
 const FIELD_SIZE: [u64; 2] = [4, 20];
 /// The element sizes to try if only the size of the whole value is known. 65 is too long for the compact encodings.
 const ELEMENT_SIZES: [u64; 4] = [8, 64, 65, 4096];
-/// In the format of the rendered client: a version, and the JSON around a value with one version.
+const UUID_BYTES: u64 = 36;
+/// In the format of the rendered client: a version, the header line with one version, and what a hash adds to that
+/// besides the names of its fields.
 const VERSION_BYTES: u64 = 16;
-const ENVELOPE_BYTES: u64 = 25;
+const HEADER_BYTES: u64 = 21;
+const HASH_INDEX_BYTES: u64 = 15;
 
 /// What is missing for an estimate of a keyspace, as keys of the spec. `None` if an estimate is possible.
 pub(super) fn required(keyspace: &Keyspace) -> Option<&'static str> {
@@ -52,7 +55,10 @@ fn elements(keyspace: &Keyspace) -> Option<Sizes> {
 /// The shapes that `count` of the keyspace's keys may have. There is only one if their elements are declared.
 pub(super) fn shapes(keyspace: &Keyspace, count: u64, bound: Bound, has_client: bool) -> Vec<KeyGroup> {
     let (spec, data_type) = (&keyspace.spec, keyspace.data_type.value);
-    let envelope = has_client.then(|| ENVELOPE_BYTES + (VERSION_BYTES + 3) * keyspace.tags.len() as u64);
+    let envelope = has_client.then(|| {
+        let listed: u64 = keyspace.value_tags().map(|tag| 1 + version_key_length(keyspace, tag, bound)).sum();
+        HEADER_BYTES + VERSION_BYTES * keyspace.tags.len() as u64 + listed
+    });
     let field_size = match (&spec.field_size, data_type) {
         (Some(size), _) => size.value.clone(),
         (None, DataType::Hash | DataType::Stream) => bound.pick(FIELD_SIZE).into(),
@@ -69,7 +75,7 @@ pub(super) fn shapes(keyspace: &Keyspace, count: u64, bound: Bound, has_client: 
         key_size: key_size(keyspace, bound),
         has_ttl: spec.ttl.is_some(),
         header_size: envelope.filter(|_| data_type == DataType::Hash).map(|envelope| {
-            envelope + 3 + elements.mean().saturating_mul(field_size.mean() + 3).min(1 << 40)
+            envelope + HASH_INDEX_BYTES + elements.mean().saturating_mul(field_size.mean() + 3).min(1 << 40)
         }),
         elements,
         element_size: match (envelope, data_type) {
@@ -118,10 +124,16 @@ fn key_size(keyspace: &Keyspace, bound: Bound) -> Sizes {
 fn key_length(keyspace: &Keyspace, key: &KeyTemplate, bound: Bound) -> u64 {
     let digits =
         u64::from(keyspace.entries().ilog10()).max(1) / keyspace.key.parameters().count().max(1) as u64;
-    let parameter = |(_, is_int)| {
-        bound.pick(if is_int { [digits.max(1), digits.max(MAX_DIGITS)] } else { TEXT_PARAMETER })
+    let parameter = |(_, kind)| match kind {
+        ParameterType::Str => bound.pick(TEXT_PARAMETER),
+        ParameterType::Int => bound.pick([digits.max(1), digits.max(MAX_DIGITS)]),
+        ParameterType::Uuid => UUID_BYTES,
     };
     key.substitute(|_, _| "").len() as u64 + key.parameters().map(parameter).sum::<u64>()
+}
+
+fn version_key_length(keyspace: &Keyspace, tag: &Tag, bound: Bound) -> u64 {
+    key_length(keyspace, &tag.key, bound) + tag.suffix().len() as u64
 }
 
 /// The keys with versions that the rendered client stores for `count` entries.
@@ -130,10 +142,10 @@ pub(super) fn helper_keys(keyspace: &Keyspace, count: u64, bound: Bound) -> Vec<
     let tags = keyspace.tags.iter().map(|tag| {
         let count = match tag.key.parameters().count() {
             0 => 1,
-            all if all == keyspace.key.parameters().count() => count,
+            all if all == keyspace.key.parameters().count() && !tag.is_from_value => count,
             _ => bound.pick([1, count]),
         };
-        versions(count, (key_length(keyspace, &tag.key, bound) + tag.suffix().len() as u64).into())
+        versions(count, version_key_length(keyspace, tag, bound).into())
     });
     tags.chain([versions(count, key_size(keyspace, bound).map(|size| size + "#version".len() as u64))])
         .collect()

@@ -25,36 +25,76 @@ pub enum KeyPart {
     Text(String),
     Parameter {
         name: String,
-        is_int: bool,
+        kind: ParameterType,
     },
 }
 
+/// The type of a key's parameter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum ParameterType {
+    Str,
+    Int,
+    /// In lowercase, with hyphens.
+    Uuid,
+}
+
+impl ParameterType {
+    /// How a parameter of this type is written in a template: `{id:int}`.
+    pub(crate) fn placeholder(self, name: &str) -> String {
+        if self == ParameterType::Str { format!("{{{name}}}") } else { format!("{{{name}:{self}}}") }
+    }
+
+    /// A value of typical length.
+    fn example(self) -> &'static str {
+        match self {
+            ParameterType::Str => "example-12345678",
+            ParameterType::Int => "1234567",
+            ParameterType::Uuid => "12345678-90ab-4cde-8f01-234567890abc",
+        }
+    }
+
+    fn char_classes(self) -> Vec<CharClass> {
+        let of_uuid = |c| if c == '-' { CharClass::Fixed(c) } else { CharClass::HexDigit };
+        match self {
+            ParameterType::Str => vec![CharClass::Word],
+            ParameterType::Int => vec![CharClass::Digits],
+            ParameterType::Uuid => self.example().chars().map(of_uuid).collect(),
+        }
+    }
+}
+
 impl KeyTemplate {
-    /// The name of each parameter, and whether it is a whole number.
-    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, bool)> {
+    /// The name and type of each parameter.
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, ParameterType)> {
         self.0.iter().filter_map(|part| match part {
-            KeyPart::Parameter { name, is_int } => Some((name.as_str(), *is_int)),
+            KeyPart::Parameter { name, kind } => Some((name.as_str(), *kind)),
             KeyPart::Text(_) => None,
         })
     }
 
     /// The key with a value for each parameter.
-    pub fn substitute<T: Into<String>>(&self, value: impl Fn(&str, bool) -> T) -> String {
+    pub fn substitute<T: Into<String>>(&self, value: impl Fn(&str, ParameterType) -> T) -> String {
         let parts = self.0.iter().map(|part| match part {
             KeyPart::Text(text) => text.clone(),
-            KeyPart::Parameter { name, is_int } => value(name, *is_int).into(),
+            KeyPart::Parameter { name, kind } => value(name, *kind).into(),
         });
         parts.collect()
     }
 
     /// A key of typical length.
     pub fn example(&self) -> String {
-        self.substitute(|_, is_int| if is_int { "1234567" } else { "example-12345678" })
+        self.substitute(|_, kind| kind.example())
+    }
+
+    /// The text before the first parameter or hash tag.
+    pub(crate) fn prefix(&self) -> String {
+        self.substitute(|_, _| "{").split('{').next().unwrap_or_default().to_owned()
     }
 
     /// The pattern for ACL rules. `*` also matches separators, so integers use the narrower `*[0-9]`.
     pub(crate) fn acl_pattern(&self) -> String {
-        self.substitute(|_, is_int| if is_int { "*[0-9]" } else { "*" })
+        self.substitute(|_, kind| if kind == ParameterType::Int { "*[0-9]" } else { "*" })
     }
 
     /// The part of the key that determines its cluster slot. `None` if the whole key does.
@@ -79,9 +119,15 @@ impl KeyTemplate {
             [KeyPart::Text(text), rest @ ..] => {
                 key.strip_prefix(text).is_some_and(|key| self.parts_match(rest, key))
             }
-            [KeyPart::Parameter { is_int, .. }, rest @ ..] => {
-                let fits = |(index, c): &(usize, char)| {
-                    if *is_int { c.is_ascii_digit() || (*index, *c) == (0, '-') } else { !is_separator(*c) }
+            [KeyPart::Parameter { kind: kind @ ParameterType::Uuid, .. }, rest @ ..] => {
+                let mut chars = key.chars();
+                kind.char_classes().iter().all(|class| chars.next().is_some_and(|c| class.accepts(c)))
+                    && self.parts_match(rest, chars.as_str())
+            }
+            [KeyPart::Parameter { kind, .. }, rest @ ..] => {
+                let fits = |(index, c): &(usize, char)| match kind {
+                    ParameterType::Int => c.is_ascii_digit() || (*index, *c) == (0, '-'),
+                    _ => !is_separator(*c),
                 };
                 key.char_indices()
                     .take_while(fits)
@@ -97,17 +143,19 @@ impl KeyTemplate {
 
     /// The shortest key that both templates can produce, if there is one.
     pub(crate) fn colliding_key(&self, other: &KeyTemplate) -> Option<String> {
-        Self::shortest_common_match(&self.char_classes(), &other.char_classes())
+        Self::shortest_common_match(
+            &self.char_classes(ParameterType::char_classes),
+            &other.char_classes(ParameterType::char_classes),
+        )
     }
 
     /// A key of another template that this one's pattern matches.
     pub(crate) fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
-        let pattern = self.char_classes().into_iter().flat_map(|class| match class {
-            CharClass::Word => vec![CharClass::Any],
-            CharClass::Digits => vec![CharClass::Any, CharClass::Digits],
-            fixed => vec![fixed],
+        let pattern = self.char_classes(|kind| match kind {
+            ParameterType::Int => vec![CharClass::Any, CharClass::Digits],
+            _ => vec![CharClass::Any],
         });
-        Self::shortest_common_match(&pattern.collect::<Vec<_>>(), &other.char_classes())
+        Self::shortest_common_match(&pattern, &other.char_classes(ParameterType::char_classes))
     }
 
     /// Breadth-first search over pairs of positions in the two patterns.
@@ -126,7 +174,7 @@ impl KeyTemplate {
             };
             // A parameter matches one or more characters, so the search may stay on it or advance past it.
             let next = |index: usize, class: &CharClass| {
-                index + usize::from(matches!(class, CharClass::Fixed(_)))..=index + 1
+                index + usize::from(matches!(class, CharClass::Fixed(_) | CharClass::HexDigit))..=index + 1
             };
             for a in next(a, left_class) {
                 queue.extend(
@@ -139,11 +187,10 @@ impl KeyTemplate {
         None
     }
 
-    fn char_classes(&self) -> Vec<CharClass> {
+    fn char_classes(&self, of_parameter: fn(ParameterType) -> Vec<CharClass>) -> Vec<CharClass> {
         let char_classes = self.0.iter().flat_map(|part| match part {
             KeyPart::Text(text) => text.chars().map(CharClass::Fixed).collect(),
-            KeyPart::Parameter { is_int: true, .. } => vec![CharClass::Digits],
-            KeyPart::Parameter { .. } => vec![CharClass::Word],
+            KeyPart::Parameter { kind, .. } => of_parameter(*kind),
         });
         char_classes.collect()
     }
@@ -157,10 +204,8 @@ impl KeyTemplate {
     }
 
     fn push_parameter(&mut self, text: &str) -> Result<(), &'static str> {
-        let (name, is_int) = match text.split_once(':').unwrap_or((text, "str")) {
-            (name, kind @ ("int" | "str")) => (name, kind == "int"),
-            _ => return Err("the type of a parameter is `int` or `str`"),
-        };
+        let (name, kind) = text.split_once(':').unwrap_or((text, "str"));
+        let kind = kind.parse().map_err(|_| "the type of a parameter is `int`, `str` or `uuid`")?;
         if !is_key_parameter(name) {
             return Err("the name of a parameter has letters, digits and `_`, such as `{user_id}`");
         }
@@ -175,14 +220,15 @@ impl KeyTemplate {
             [.., KeyPart::Text(text)] if text.chars().any(|c| !CharClass::Word.accepts(c)) => {}
             _ => return Err("put a `:` between two parameters, or different values make the same key"),
         }
-        self.0.push(KeyPart::Parameter { name: name.to_owned(), is_int });
+        self.0.push(KeyPart::Parameter { name: name.to_owned(), kind });
         Ok(())
     }
 }
 
-/// One element of a pattern. `Fixed` matches one character; the others match one or more.
+/// One element of a pattern. `Fixed` and `HexDigit` match one character; the others match one or more.
 enum CharClass {
     Fixed(char),
+    HexDigit,
     Digits,
     Word,
     Any,
@@ -193,6 +239,7 @@ impl CharClass {
         match self {
             CharClass::Fixed(expected) => c == *expected,
             CharClass::Any => true,
+            CharClass::HexDigit => c.is_ascii_hexdigit(),
             CharClass::Digits => c.is_ascii_digit(),
             CharClass::Word => c.is_ascii_alphanumeric() || VALUE_PUNCTUATION.contains(c),
         }
@@ -241,9 +288,7 @@ impl FromStr for KeyTemplate {
 
 impl fmt::Display for KeyTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(
-            &self.substitute(|name, is_int| format!("{{{name}{}}}", if is_int { ":int" } else { "" })),
-        )
+        f.write_str(&self.substitute(|name, kind| kind.placeholder(name)))
     }
 }
 
@@ -270,8 +315,8 @@ impl DescribeSyntax for KeyTemplate {
     fn shape() -> Shape {
         Shape::Scalar(&Scalar {
             name: "key",
-            doc: "A key with parameters: `\"user:{user_id:int}:{section}\"`. `{{user_id}}` makes a parameter the hash \
-                  tag, and `{'jobs'}` is a fixed hash tag.",
+            doc: "A key with parameters: `\"user:{user_id:int}:{section}\"`. Their types are `str` (if absent), \
+                  `int` and `uuid`. `{{user_id}}` makes a parameter the hash tag, and `{'jobs'}` is a fixed hash tag.",
             forms: &[ScalarSyntax::Text(None)],
         })
     }
@@ -292,6 +337,13 @@ mod tests {
         assert_eq!(key("a:{{id}}").hash_tag(), key("b:{x}:{{id}}").hash_tag());
         assert_eq!(key("{'jobs'}:new").example(), "{jobs}:new");
         assert_eq!(key("a:{id}").hash_tag(), None);
+    }
+
+    #[test]
+    fn a_uuid_matches_only_its_own_form() {
+        let order = key("order:{id:uuid}:lines");
+        assert!(order.matches(&order.example()));
+        assert!(!order.matches("order:12345678:lines") && !order.matches(&order.example().replace('-', "é")));
     }
 
     #[test]
@@ -332,6 +384,9 @@ mod tests {
             ("user:{id:int}", "user:count", None),
             ("user:{name}", "user:{id}:cart", None),
             ("a:{x}:c", "a:b:{y}", Some("a:b:c")),
+            ("user:{id:uuid}", "user:count", None),
+            ("user:{id:uuid}", "user:{id:int}", None),
+            ("user:{id:uuid}", "user:{name}", Some("user:11111111-1111-1111-1111-111111111111")),
             ("v{n:int}", "v2{rest}", Some("v21")),
         ] {
             assert_eq!(key(a).colliding_key(&key(b)).as_deref(), common);

@@ -24,7 +24,7 @@ mod templates;
 pub(crate) use decode::{Decode, Decoder, NameMap};
 pub(crate) use facts::read_facts;
 pub(crate) use host_paths::{DataDir, HostPath};
-pub(crate) use key_template::{KeyPart, KeyTemplate};
+pub(crate) use key_template::{KeyPart, KeyTemplate, ParameterType};
 pub use load::{EXTENDS, FileReader, NoFiles, load};
 pub(crate) use load::{Layers, normalize};
 pub(crate) use memory_files::MemoryFiles;

@@ -13,6 +13,8 @@ pub(crate) use binaries::{Binaries, VersionNote};
 use super::Error;
 use super::host::process::ProcessHost;
 use super::host::{Host, HostError};
+use crate::files::write_atomic;
+use crate::render::{Artifact, PYTHON_DIR};
 
 const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
 
@@ -44,6 +46,23 @@ impl LocalFleet {
         self.path("secrets")
     }
 
+    /// Has the Python client of each user with keyspaces.
+    pub(crate) fn python_dir(&self) -> PathBuf {
+        self.path(PYTHON_DIR)
+    }
+
+    /// Replaces the Python clients.
+    pub(crate) fn write_clients(&self, files: &[Artifact]) -> Result<(), String> {
+        // It may not exist yet.
+        let _ = fs::remove_dir_all(self.python_dir());
+        for file in files {
+            let path = self.path(&file.path);
+            credentials::create_dir(path.parent().unwrap_or(&self.dir))?;
+            write_atomic(&path, &file.bytes, file.mode)?;
+        }
+        Ok(())
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.dir.join(name)
     }
@@ -72,7 +91,7 @@ impl LocalFleet {
             .flatten()
             .map(|entry| ProcessHost { dir: entry.path() });
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
-        for name in ["units", "files", "data", "secrets", "tls"] {
+        for name in ["clients", "units", "files", "data", "secrets", "tls"] {
             fs::remove_dir_all(self.path(name))
                 .or_else(|error| if self.path(name).exists() { Err(error) } else { Ok(()) })?;
         }

@@ -24,11 +24,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             )
         });
         objects.extend(tags);
-        let parameters = keyspace
-            .key
-            .parameters()
-            .map(|(name, _)| (name.to_owned(), "a parameter".to_owned(), keyspace.key.span));
-        report_name_clashes(parameters, "", diagnostics);
+        for key in keyspace.value_tags().map(|tag| &tag.key).chain([&keyspace.key]) {
+            let parameters =
+                key.parameters().map(|(name, _)| (name.to_owned(), "a parameter".to_owned(), key.span));
+            report_name_clashes(parameters, "", diagnostics);
+        }
     }
     report_name_clashes(objects, RUNTIME_NAMES, diagnostics);
     let users = model
@@ -40,13 +40,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except finally \
     for from global if import in is lambda nonlocal not or pass raise return try while with yield";
-/// The names that `templates/clients/runtime.py` defines or relies on. A test compares them.
-const RUNTIME_NAMES: &str = "all any asyncio blocking blocking_with bool bytes contextlib dataclasses deployments dict float \
-    functools inspect int isinstance len list logging min msgspec os overload quote random str \
-    super threading time tuple typing type";
-/// A client is a module named after its user. With one of these names, it would shadow an import.
-const IMPORTED_MODULES: &str = "asyncio collections contextlib email http inspect json logging msgspec os platform queue random \
-    redis secrets select signal socket ssl string threading time token types typing urllib";
+/// The names that `templates/clients/python/__init__.py.j2` defines or relies on. A test compares them.
+const RUNTIME_NAMES: &str = "deployments dict int str";
+/// A client is a package named after its user. With one of these names, it would shadow an import.
+const IMPORTED_MODULES: &str = "abc asyncio atexit collections contextlib copy dataclasses datetime decimal email enum http \
+    inspect json logging msgspec operator os platform pydantic queue random redis secrets select signal socket ssl string \
+    threading time token types typing urllib uuid zlib";
 
 /// Reports reserved names, and names that two different things share.
 fn report_name_clashes(

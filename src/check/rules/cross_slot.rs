@@ -43,10 +43,9 @@ fn hash_tag_help(keyspace: &Keyspace, other: &Keyspace) -> String {
         .parameters()
         .find(|parameter| can_share && other.key.parameters().any(|candidate| candidate == *parameter))
     {
-        Some((name, is_int)) => format!(
-            "make `{name}` the only hash tag of both keys: `{{{{{name}{}}}}}`",
-            if is_int { ":int" } else { "" }
-        ),
+        Some((name, kind)) => {
+            format!("make `{name}` the only hash tag of both keys: `{{{}}}`", kind.placeholder(name))
+        }
         None => {
             format!("begin both keys with `{{'{}'}}:`, which puts them all on one shard", keyspace.name.value)
         }

@@ -1,10 +1,10 @@
 //! Detects keyspaces whose type, strategy or tags do not fit each other or their deployment.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Spanned};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use crate::model::{Keyspace, Model, Topology};
 use crate::servers::catalog::Feature;
-use crate::spec::{DataType, Sizes};
+use crate::spec::{DataType, Sizes, Strategy};
 
 rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
@@ -42,19 +42,55 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let help = "use a cluster to spread its keys, or write `strategy = \"none\"`";
             report(keyspace.deployment.span, "is on several independent servers", help);
         }
-        for tag in &keyspace.tags {
-            if !keyspace.is_cached() {
-                report(tag.key.span, "has a tag, but no strategy that uses it", "remove the tag");
-            } else if tag
-                .key
-                .parameters()
-                .any(|parameter| keyspace.key.parameters().all(|other| other != parameter))
-            {
-                let help = format!("use the names and types of `{}`", keyspace.key.value);
-                report(tag.key.span, "has a tag with a parameter that its key lacks", &help);
-            }
+        for (span, problem, help) in unusable_client_features(keyspace) {
+            report(span, problem, &help);
         }
     }
+}
+
+/// The tags and other features of the rendered client that cannot work as declared: where, what, and the fix.
+fn unusable_client_features(keyspace: &Keyspace) -> Vec<(Span, &'static str, String)> {
+    let (spec, mut found) = (&keyspace.spec, Vec::new());
+    let mut report = |span, problem, help: &str| found.push((span, problem, help.to_owned()));
+    let is_queued = keyspace.strategy.value == Strategy::WriteBehind;
+    let in_key = |name: &str| keyspace.key.parameters().find(|(other, _)| *other == name);
+    for tag in &keyspace.tags {
+        let (span, use_the_key) =
+            (tag.key.span, format!("use the names and types of `{}`", keyspace.key.value));
+        let needs_value = tag.key.parameters().any(|(name, _)| in_key(name).is_none());
+        if !keyspace.is_cached() {
+            report(span, "has a tag, but no strategy that uses it", "remove the tag");
+        } else if tag.key.parameters().any(|own| in_key(own.0).is_some_and(|other| other != own)) {
+            report(span, "has a tag whose parameter has another type in its key", &use_the_key);
+        } else if needs_value && !tag.is_from_value {
+            let help = use_the_key + "; for a field of the value, move the tag to `value-tags`";
+            report(span, "has a tag with a parameter that its key lacks", &help);
+        } else if tag.is_from_value && !needs_value {
+            report(span, "has a tag in `value-tags` that needs no field of the value", "move it to `tags`");
+        } else if tag.is_from_value && is_queued {
+            let help = "`changing` could not find its queued writes: remove the tag, or use write-through";
+            report(span, "is write-behind, and has a tag from its value", help);
+        }
+    }
+    if !keyspace.is_cached() {
+        let spans =
+            spec.encoding.iter().map(|one| one.span).chain(spec.local_cache.iter().map(|one| one.span));
+        for span in spans {
+            report(
+                span,
+                "has an option of the rendered client, but no strategy that uses it",
+                "remove the option",
+            );
+        }
+    }
+    let staleness = spec.local_cache.as_ref().and_then(|local| local.staleness);
+    if let Some((staleness, _)) = staleness.zip(spec.ttl).filter(|(staleness, ttl)| staleness.0 > ttl.0) {
+        report(staleness.span, "may be stale for longer than its `ttl`", "lower `staleness`");
+    }
+    if let Some(updates) = spec.partial_updates.filter(|updates| updates.value && is_queued) {
+        report(updates.span, "is write-behind, which queues whole values", "remove it, or use write-through");
+    }
+    found
 }
 
 /// Reports the keys for the estimate of memory that mean nothing for the keyspace's type.
@@ -117,4 +153,37 @@ fn impossible_size(keyspace: &Keyspace) -> Option<Diagnostic> {
             )
         })
         .or_else(|| report(&spec.value_size, &is_less_than_elements, "is smaller than its elements"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pipeline::example::compile_example;
+
+    #[test]
+    fn features_of_the_client_must_fit_the_key_and_the_strategy() {
+        let problem = |options: &str| {
+            let spec = format!(
+                "format = 1\nname = 'x'\nhosts.a.address = '127.0.0.1'\n\
+                 redis.main = {{ version = '7.2', topology = 'standalone', hosts = ['a'] }}\n\
+                 keyspaces.k = {{ deployment = 'main', key = 'k:{{id:uuid}}', ttl = '1m', {options} }}"
+            );
+            let found = unusable_client_features(&compile_example(&spec, &[]).model.unwrap().keyspaces[0]);
+            found.first().map_or("fine", |(_, problem, _)| problem)
+        };
+        for (options, expected) in [
+            ("tags = ['t:{id}'], value-tags = ['u:{id}:{owner:int}'], encoding = 'msgpack'", "fine"),
+            ("tags = ['t:{id:int}']", "another type"),
+            ("tags = ['t:{owner}']", "its key lacks"),
+            ("value-tags = ['t:{id}']", "needs no field"),
+            ("value-tags = ['t:{owner}'], strategy = 'write-behind'", "a tag from its value"),
+            ("partial-updates = true, type = 'hash', strategy = 'write-behind'", "whole values"),
+            ("encoding = 'json', strategy = 'none'", "no strategy"),
+            ("local-cache = { entries = 1, staleness = '1s' }, strategy = 'none'", "no strategy"),
+            ("local-cache = { entries = 1, staleness = '1m' }", "fine"),
+            ("local-cache = { entries = 1, staleness = '2m' }", "longer than its `ttl`"),
+        ] {
+            assert!(problem(options).contains(expected), "{options}: {}", problem(options));
+        }
+    }
 }

@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(updates) = keyspace.spec.partial_updates.filter(|updates| updates.value) {
             let title =
                 format!("`{}` is a string, so each update rewrites the whole value", keyspace.name.value);
-            let help = "write `type = \"hash\"` and `strategy = \"none\"`, with a new prefix if there are keys already";
+            let help = "write `type = \"hash\"`, with a new prefix if there are keys already";
             diagnostics
                 .push(Diagnostic::new(RULE, updates.span, title).help(help).owned_by(&keyspace.deployment));
         }

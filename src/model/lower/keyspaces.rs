@@ -4,13 +4,19 @@ use super::Lowering;
 use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::model::keyspace::{Keyspace, Tag, identifier};
 use crate::spec::raw::RawValue;
-use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, Spec, Strategy};
+use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, ParameterType, Spec, Strategy};
 
 /// The keyspaces without errors.
 pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     let spec = lowering.spec;
-    let keyspaces: Vec<Keyspace> =
+    let mut keyspaces: Vec<Keyspace> =
         spec.keyspaces.iter().filter_map(|(name, record)| keyspace(lowering, name, record)).collect();
+    let families: Vec<String> =
+        keyspaces.iter().flat_map(Keyspace::value_tags).map(|tag| tag.name.clone()).collect();
+    for tag in keyspaces.iter_mut().flat_map(|keyspace| &mut keyspace.tags) {
+        tag.family_key =
+            families.contains(&tag.name).then(|| format!("{}#{}#family", tag.key.prefix(), tag.name));
+    }
     if lowering.has_parse_errors {
         return keyspaces;
     }
@@ -40,8 +46,11 @@ fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &Keyspace
         Strategy::None
     };
     let strategy = spec.strategy.unwrap_or(Spanned::new(default_strategy, name.span));
-    let tags =
-        spec.tags.iter().flat_map(|tags| &tags.value).map(|template| tag(template.clone(), &key)).collect();
+    let mut tags = Vec::new();
+    for (templates, is_from_value) in [(&spec.tags, false), (&spec.value_tags, true)] {
+        let templates = templates.iter().flat_map(|templates| &templates.value);
+        tags.extend(templates.map(|template| tag(template.clone(), &key, is_from_value)));
+    }
     Some(Keyspace { name: name.clone(), deployment, key, data_type, strategy, tags, spec: spec.clone() })
 }
 
@@ -56,13 +65,13 @@ fn has_errors(lowering: &Lowering<'_>, name: &str) -> bool {
     lowering.has_parse_errors || lowering.diagnostics.iter().filter_map(Diagnostic::span).any(is_in_table)
 }
 
-fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
+fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate, is_from_value: bool) -> Tag {
     for part in &mut tag.value.0 {
-        if let KeyPart::Parameter { name, is_int } = part {
-            *is_int |= key.parameters().any(|parameter| parameter == (name, true));
+        if let KeyPart::Parameter { name, kind: kind @ ParameterType::Str } = part {
+            *kind = key.parameters().find(|(other, _)| other == name).map_or(*kind, |(_, kind)| kind);
         }
     }
-    Tag { name: identifier(&tag.substitute(|_, _| ":")), key: tag }
+    Tag { name: identifier(&tag.substitute(|_, _| ":")), key: tag, is_from_value, family_key: None }
 }
 
 /// Reports a reference to a keyspace that is undefined or belongs to another deployment.

@@ -1,5 +1,5 @@
 //! Derives ACL rules from a user's libraries and keyspaces. For a keyspace, they are the commands that
-//! `templates/clients/runtime.py` sends, or those of the data type.
+//! `templates/clients/python/_runtime` sends, or those of the data type.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -56,10 +56,13 @@ impl RequiredPermissions {
                 keys.extend(writes.then(|| pattern_and_example(key, &format!("{suffix}#writers"))));
             }
             keys.extend(writes.then(|| pattern_and_example(&keyspace.key, "#*#lock")));
-            keys.extend(keyspace.queue_key().map(|queue| (queue.clone(), queue)));
-            commands.push(("get", "del exists pexpire set zadd zrem zremrangebyscore"));
+            let families = keyspace.tags.iter().filter(|tag| writes || tag.is_from_value);
+            let families = families.filter_map(|tag| tag.family_key.clone());
+            keys.extend(families.chain(keyspace.queue_key()).map(|key| (key.clone(), key)));
+            commands.push(("mget", "del pexpire set zadd zcount zrem zremrangebyscore"));
             commands.extend((keyspace.data_type.value == DataType::Hash).then_some(("hgetall", "hset")));
-            commands.extend(keyspace.queue_key().map(|_| ("hget", "eval hdel hscan hset time")));
+            commands.extend(keyspace.has_partial_updates().then_some(("", "getset pttl")));
+            commands.extend(keyspace.queue_key().map(|_| ("hmget", "eval hdel hget hscan hset time")));
         } else {
             let own = &COMMANDS_BY_TYPE[keyspace.data_type.name()];
             let others = own.also.as_deref().into_iter().chain(["any"]).map(|name| &COMMANDS_BY_TYPE[name]);

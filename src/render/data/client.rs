@@ -1,8 +1,11 @@
 //! The template data for clients.
 
+use std::path::Path;
+
 use super::{FORMAT_VERSION, record};
 use crate::diagnostic::Spanned;
 use crate::model::{self, AnyNode, Application, Grant, Model, Setting, Topology, identifier};
+use crate::render::bytes::sha256_hex;
 use crate::spec::{KeyPart, KeyTemplate, SecretRef};
 
 record! {
@@ -84,10 +87,30 @@ record! {
         pub(in crate::render) ttl: Option<u64>,
         /// The names of its tags, in the order of the versions in an entry.
         pub(in crate::render) tags: Vec<String>,
+        /// The names of the tags that come from its values.
+        pub(in crate::render) value_tags: Vec<String>,
+        /// Its `encoding`.
+        pub(in crate::render) encoding: &'static str,
+        /// The first four characters of each entry. They change with `encoding` and `value-tags`.
+        pub(in crate::render) layout: String,
+        /// Whether the client may change single fields of its hashes.
+        pub(in crate::render) partial_updates: bool,
+        /// Its `local-cache`.
+        pub(in crate::render) local_cache: Option<LocalCacheData>,
         /// The key of the queue, for write-behind.
         pub(in crate::render) queue: Option<String>,
         /// Its `wait-for-replica`.
         pub(in crate::render) waits: bool,
+    }
+}
+
+record! {
+    /// A cache in the memory of each process.
+    pub(in crate::render) struct LocalCacheData {
+        /// How many values it keeps at most.
+        pub(in crate::render) entries: i64,
+        /// How long it keeps each, in seconds.
+        pub(in crate::render) staleness: u64,
     }
 }
 
@@ -100,6 +123,8 @@ record! {
         pub(in crate::render) key: Vec<KeyPartData>,
         /// The longest `ttl` of its keyspaces, in seconds.
         pub(in crate::render) ttl: Option<u64>,
+        /// The key to delete before each of its versions, if a keyspace takes it from its values.
+        pub(in crate::render) family: Option<String>,
         /// Whether the user may invalidate it.
         pub(in crate::render) writes: bool,
         /// Whether invalidations wait for a replica.
@@ -110,7 +135,7 @@ record! {
 record! {
     /// A part of a key.
     pub(in crate::render) struct KeyPartData {
-        /// `text`, or the type of a parameter: `int` or `str`.
+        /// `text`, or the type of a parameter: `int`, `str` or `uuid`.
         pub(in crate::render) kind: &'static str,
         /// The fixed text, or the name of the parameter.
         pub(in crate::render) text: String,
@@ -118,13 +143,16 @@ record! {
 }
 
 impl PerUser {
-    /// The data of each user with keyspaces.
-    pub(in crate::render) fn all(model: &Model) -> impl Iterator<Item = PerUser> {
-        model.applications().into_iter().map(|(user, applications)| PerUser {
+    /// The data of each user with keyspaces. With `secrets_dir`, files in it replace environment variables.
+    pub(in crate::render) fn all(model: &Model, secrets_dir: Option<&Path>) -> impl Iterator<Item = PerUser> {
+        model.applications().into_iter().map(move |(user, applications)| PerUser {
             format: FORMAT_VERSION,
             spec: model.name.clone(),
             user: user.to_owned(),
-            connections: applications.iter().map(|application| connection(model, application)).collect(),
+            connections: applications
+                .iter()
+                .map(|application| connection(model, application, secrets_dir))
+                .collect(),
         })
     }
 }
@@ -132,14 +160,19 @@ impl PerUser {
 fn connection(
     model: &Model,
     Application { deployment, user, spec, grants }: &Application<'_>,
+    secrets_dir: Option<&Path>,
 ) -> ConnectionData {
+    let locate = |secret: &SecretRef| match (secret, secrets_dir) {
+        (SecretRef::Env(name), Some(dir)) => SecretRef::File(dir.join(name).display().to_string()),
+        _ => secret.clone(),
+    };
     let monitor =
         if let Topology::Sentinel { monitor, .. } = &deployment.topology { Some(monitor) } else { None };
     let set = monitor
         .and_then(|monitor| model.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value));
     let sentinels = set.map(|set| {
         let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::Sentinel(set, node)).collect();
-        endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret))
+        endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret).map(locate))
     });
     let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
     nodes.rotate_left(deployment.topology.primary_and_shard(0).0);
@@ -155,7 +188,7 @@ fn connection(
         servers: endpoint(
             model,
             &nodes,
-            user.plain_password().or(user.passwords.first().and(Some(&fallback))),
+            user.plain_password().or(user.passwords.first().and(Some(&fallback))).map(locate),
         ),
         sentinels,
         master_name: monitor.map(|monitor| monitor.master_name.clone()),
@@ -165,7 +198,7 @@ fn connection(
     }
 }
 
-fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) -> EndpointData {
+fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<SecretRef>) -> EndpointData {
     let tls = nodes.first().and_then(AnyNode::tls);
     let is_managed = nodes.iter().any(|node| node.platform().is_managed());
     let text = |text: &Spanned<String>| text.value.clone();
@@ -176,7 +209,7 @@ fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) 
     EndpointData {
         // A managed service has one address. Without an `endpoint`, it is a placeholder that never resolves.
         addresses: nodes.iter().take(if is_managed { 1 } else { nodes.len() }).map(address).collect(),
-        password: password.map(ToString::to_string),
+        password: password.map(|secret| secret.to_string()),
         tls: tls.is_some(),
         ca_cert_file: tls.and_then(|tls| tls.ca_cert_file.as_ref()).map(text),
         server_name: tls.and_then(|tls| tls.server_name.as_ref()).map(text),
@@ -191,10 +224,24 @@ fn keyspace(Grant { keyspace, can_write: writes, .. }: &Grant<'_>) -> KeyspaceDa
         strategy: keyspace.strategy.name(),
         writes: *writes,
         ttl: keyspace.spec.ttl.map(|ttl| ttl.value.0),
-        tags: keyspace.tags.iter().map(|tag| tag.name.clone()).collect(),
+        tags: keyspace.key_tags().map(|tag| tag.name.clone()).collect(),
+        value_tags: keyspace.value_tags().map(|tag| tag.name.clone()).collect(),
+        encoding: keyspace.encoding().name(),
+        layout: layout(keyspace),
+        partial_updates: keyspace.has_partial_updates(),
+        local_cache: keyspace.spec.local_cache.as_ref().and_then(|local| {
+            Some(LocalCacheData { entries: local.entries?.value, staleness: local.staleness?.0 })
+        }),
         queue: keyspace.queue_key(),
         waits: keyspace.waits_for_replica(),
     }
+}
+
+/// A fingerprint of what a reader must agree on with the writer, and cannot tell from the versions.
+fn layout(keyspace: &model::Keyspace) -> String {
+    let mut parts: Vec<String> = keyspace.value_tags().map(|tag| tag.key.to_string()).collect();
+    parts.push(keyspace.encoding().name().to_owned());
+    sha256_hex(parts.join(" ").as_bytes())[..4].to_owned()
 }
 
 fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
@@ -206,6 +253,7 @@ fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
         name: tag.name.clone(),
         key: parts(&tag.key).chain([KeyPartData { kind: "text", text: tag.suffix() }]).collect(),
         ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
+        family: tag.family_key.clone(),
         writes: written().next().is_some(),
         waits: written().any(model::Keyspace::waits_for_replica),
     }
@@ -214,8 +262,6 @@ fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
 fn parts(key: &KeyTemplate) -> impl Iterator<Item = KeyPartData> {
     key.0.iter().cloned().map(|part| match part {
         KeyPart::Text(text) => KeyPartData { kind: "text", text },
-        KeyPart::Parameter { name, is_int } => {
-            KeyPartData { kind: if is_int { "int" } else { "str" }, text: name }
-        }
+        KeyPart::Parameter { name, kind } => KeyPartData { kind: kind.into(), text: name },
     })
 }

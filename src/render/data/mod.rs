@@ -35,6 +35,7 @@ pub const RECORDS: &[RecordDoc] = &[
     client::EndpointData::RECORD,
     client::AddressData::RECORD,
     client::KeyspaceData::RECORD,
+    client::LocalCacheData::RECORD,
     client::TagData::RECORD,
     client::KeyPartData::RECORD,
 ];

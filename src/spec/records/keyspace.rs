@@ -23,6 +23,13 @@ record! {
         ttl: optional Ttl,
         /// Groups of entries that are invalidated together, with parameters of the key: `["user:{user_id}"]`.
         tags: optional Vec<Spanned<KeyTemplate>>,
+        /// Tags with parameters from the fields of the value: `["category:{category_id:int}"]`. A hit takes a second
+        /// round trip.
+        value_tags: optional Vec<Spanned<KeyTemplate>>,
+        /// How the rendered client stores values (`json` if absent).
+        encoding: optional ValueEncoding,
+        /// A cache for hot keys in the memory of each process.
+        local_cache: optional LocalCacheSpec,
         /// The expected number of keys.
         #[validate(range(min = 1, max = 1_000_000_000_000_i64, message = "1 to a trillion keys"))]
         entries: optional i64,
@@ -40,12 +47,35 @@ record! {
         numeric: optional bool,
         /// The scores of a sorted set.
         scores: optional Scores,
-        /// Whether the application changes single fields of a value (false if absent).
+        /// Whether the application changes single fields of a value (false if absent). A cached hash gets `updating`.
         partial_updates: optional bool,
         /// Keyspaces whose keys it shares a command, a transaction or a script with.
         atomic_with: optional Vec<Spanned<String>>,
         /// Whether invalidations and queued writes wait until a replica has them, with `WAIT 1` (false if absent).
         wait_for_replica: optional bool,
+    }
+}
+
+record! {
+    /// A cache in the memory of each process, in front of the servers.
+    "a local cache"
+    pub struct LocalCacheSpec {
+        /// How many values a process keeps at most. It drops those that it has not used for the longest time.
+        #[validate(range(min = 1, max = 10_000_000, message = "1 to 10,000,000 values"))]
+        entries: required i64,
+        /// How long a process may return a value after another process has invalidated it.
+        staleness: required Ttl,
+    }
+}
+
+choice! {
+    /// The format of cached values.
+    "an encoding"
+    pub enum ValueEncoding {
+        /// Readable with `redis-cli`.
+        Json = "json",
+        /// A binary format, which is smaller for numbers and bytes.
+        Msgpack = "msgpack",
     }
 }
 

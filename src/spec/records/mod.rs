@@ -25,7 +25,7 @@ pub(crate) use deployment::{LibraryName, PinRole, Replicas, TopologyKind};
 pub use deployment::{MonitorSpec, PinSpec, RedisSpec, UserSpec};
 pub(crate) use facts::FactsSpec;
 pub(crate) use integrations::McpSpec;
-pub(crate) use keyspace::{DataType, KeyspaceSpec, Scores, Strategy};
+pub(crate) use keyspace::{DataType, KeyspaceSpec, Scores, Strategy, ValueEncoding};
 pub use memcached::MemcachedSpec;
 pub use platform::{ContainerSpec, ManagedSpec, Platform};
 pub use root::Spec;

@@ -29,7 +29,7 @@ fn the_spec_name_cannot_become_python() {
     let name = r"'app coding:raw_unicode_escape \u000aprint(31337)#'";
     checkout.write("shop.toml", &(SPEC.replace("\"shop\"", name) + KEYSPACE));
     checkout.assert_prints("check shop.toml", 1, "shop.toml:2:8");
-    checkout.run("render shop.toml clients/python/app.py", 1);
+    checkout.run("render shop.toml clients/python/app/__init__.py", 1);
 }
 
 #[test]

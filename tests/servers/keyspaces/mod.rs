@@ -1,4 +1,4 @@
-//! Rendered Python clients against real servers that run on the rendered files. The scenarios are in `scenarios.py`.
+//! Rendered Python clients against real servers that run on the rendered files. The tests themselves are in `python/`.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -7,10 +7,12 @@ use std::process::Command;
 use std::sync::Arc;
 
 use crate::support::cli::{BINARY, cachewright};
+use crate::support::files::repo_path;
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
+use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Servers};
 use crate::support::spec_files::{SpecFiles, format_diagnostics};
 use crate::support::tls::Certificates;
@@ -58,7 +60,8 @@ fn render_shop_fleet(
         .unwrap_or_else(|reason| panic!("{reason}"))
 }
 
-fn run_scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
+/// `filter` selects tests by their names, as `pytest -k` does. With `--long`, all run everywhere.
+fn run_pytest(engine: Engine, minor: &str, topology: &str, with_tls: bool, filter: &str) {
     let (mut python, server) = (python(), Servers::get(engine, minor));
     let (ports, file) = (Port::reserve_range(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
@@ -91,48 +94,57 @@ fn run_scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
         );
         wait_for_sentinel(&instances[2], "main", 1, 0);
     }
-    let dir = fleet.root().join("out/clients/python");
-    fs::write(dir.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
-    eprint!(
-        "{server}, {topology}\n{}",
-        run_successfully(python.arg("scenarios.py").current_dir(dir).env("PASSWORD", PASSWORD))
-    );
+    python
+        .args(["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"])
+        .arg(repo_path("tests/servers/keyspaces/python"));
+    // redis-py has two parsers.
+    python.env("NO_HIREDIS", if engine == Engine::Valkey { "1" } else { "" });
+    if !is_exhaustive() {
+        python.args(["-k", filter]);
+    }
+    python.current_dir(fleet.root().join("out/clients/python")).env("PASSWORD", PASSWORD);
+    eprint!("{server}, {topology}\n{}", run_successfully(&mut python));
 }
+
+/// Leaves out the tests that do not depend on the server.
+const WITH_SERVER: &str = "not test_values and not test_functions";
+/// Only the tests about finding the primary and connecting to it.
+const CONNECTIONS: &str = "test_outages or test_permissions or test_write_behind";
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_standalone() {
-    run_scenarios(Engine::Redis, "6.0", "standalone", false);
+    run_pytest(Engine::Redis, "6.0", "standalone", false, "");
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_standalone() {
-    run_scenarios(Engine::Valkey, "9", "standalone", false);
+    run_pytest(Engine::Valkey, "9", "standalone", false, WITH_SERVER);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_sentinel() {
-    run_scenarios(Engine::Redis, "8", "sentinel", false);
+    run_pytest(Engine::Redis, "8", "sentinel", false, CONNECTIONS);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_sentinel_with_tls() {
-    run_scenarios(Engine::Valkey, "8.0", "sentinel", true);
+    run_pytest(Engine::Valkey, "8.0", "sentinel", true, "test_outages");
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn redis_cluster() {
-    run_scenarios(Engine::Redis, "7.0", "cluster", false);
+    run_pytest(Engine::Redis, "7.0", "cluster", false, WITH_SERVER);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn valkey_cluster_with_tls() {
-    run_scenarios(Engine::Valkey, "8.1", "cluster", true);
+    run_pytest(Engine::Valkey, "8.1", "cluster", true, "test_outages");
 }
 
 #[test]
@@ -142,15 +154,15 @@ fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
     let fleet =
         render_shop_fleet(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
     let dir = fleet.root().join("out/clients/python");
-    let client = fs::read_to_string(dir.join("app.py")).unwrap();
-    insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
+    let client = fs::read_to_string(dir.join("app/__init__.py")).unwrap();
+    insta::assert_snapshot!("declarations", client);
     run_successfully(Command::new(ruff).arg("check").current_dir(&dir));
     fs::write(dir.join("typed.py"), include_str!("typed.py")).unwrap();
     run_successfully(python().args(["-m", "mypy", "--strict", "."]).current_dir(&dir));
+    // With `game`, whose one keyspace is `scores`.
     let script = "import symtable\n\
-        names = lambda t: {s.get_name() for s in t.get_symbols() if s.is_global()}.union(*map(names, t.get_children()))\n\
-        print(*names(symtable.symtable(open('templates/clients/runtime.py').read(), '', 'exec')))";
-    let names = run_successfully(python().args(["-c", script]));
+        print(*symtable.symtable(open('game/__init__.py').read(), '', 'exec').get_identifiers() - {'scores'}, 'int')";
+    let names = run_successfully(python().args(["-c", script]).current_dir(&dir));
     for name in names.split_whitespace().filter(|name| name.starts_with(char::is_lowercase)) {
         let spec = format!("{BASE_SPEC}[keyspaces.{name}]\ndeployment = \"main\"\nkey = \"k\"");
         assert!(format_diagnostics(&compile_example(&spec, &[])).contains("client-name-clash"), "{name}");
@@ -198,9 +210,11 @@ fn another_language_is_another_template() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
-    let (packages, server) = (tool_path("python"), Servers::get(Engine::Redis, "7.0"));
-    let (port, mut demo) = (Port::reserve(), Command::new("examples/local/demo.sh"));
-    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", BINARY).env("SERVER", &server.binary);
-    let text = run_successfully(demo.env("PORT", port.number().to_string()));
+    let (ports, dir) = (Port::reserve_range(2, false), tempfile::tempdir().unwrap());
+    let mut demo = Command::new("examples/local/demo.sh");
+    demo.env("PYTHONPATH", tool_path("python")).env("CACHEWRIGHT", BINARY).env("TMPDIR", dir.path());
+    demo.env("CACHEWRIGHT_SERVERS", Servers::get(Engine::Redis, "7.0").binary.parent().unwrap());
+    demo.env("PORT", ports[0].number().to_string()).env("HTTP_PORT", ports[1].number().to_string());
+    let text = run_successfully(&mut demo);
     insta::with_settings!({ filters => vec![(r" +\d+ ms", " N ms")] }, { insta::assert_snapshot!("demo", text) });
 }

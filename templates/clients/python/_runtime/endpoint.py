@@ -1,0 +1,56 @@
+"""Addresses and credentials, as options for redis-py."""
+
+import dataclasses
+import os
+from pathlib import Path
+from typing import Any
+
+
+class MissingPassword(RuntimeError):
+    """Unlike an outage, this does not end by itself, so reads do not fall back on their source."""
+
+
+@dataclasses.dataclass
+class Endpoint:
+    """Servers with one login."""
+
+    addresses: list[tuple[str, int]]
+    user: str | None = None
+    password: str = ""  # env:NAME or file:PATH
+    tls: bool = False
+    ca: str | None = None
+    name: str | None = None  # in the certificates, if that is not the address
+
+    def options(self, timeout: float | None) -> dict[str, Any]:
+        options: dict[str, Any] = {"username": self.user, "protocol": 2, "driver_info": None}
+        options.update(password=self._read_password(), socket_timeout=timeout, socket_connect_timeout=timeout)
+        if self.tls:
+            options.update(ssl=True, ssl_ca_certs=os.getenv("CACHE_TLS_CA", self.ca))
+            options.update(ssl_certfile=os.getenv("CACHE_TLS_CERT"), ssl_keyfile=os.getenv("CACHE_TLS_KEY"))
+        return options
+
+    def _read_password(self) -> str | None:
+        kind, _, place = self.password.partition(":")
+        try:
+            if kind == "file":
+                return Path(place).read_text().removesuffix("\n")
+            return os.environ[place] if kind else None
+        except (KeyError, OSError) as error:
+            source = "file" if kind == "file" else "environment variable"
+            raise MissingPassword(f"cannot read the cache's password from the {source} {place}") from error
+
+    def connection_class(self, base: Any) -> Any:
+        """Makes a connection class check certificates for `name`. redis-py has no option for that."""
+        name = self.name
+
+        class Named(base):  # type: ignore[misc]
+            def _connection_arguments(self) -> Any:  # asyncio
+                return super()._connection_arguments() | {"server_hostname": name}
+
+            def _wrap_socket_with_ssl(self, socket: Any) -> Any:  # threads
+                return self._build_ssl_context().wrap_socket(socket, server_hostname=name)
+
+        return Named if name and self.tls else base
+
+    def adapt(self, pool: Any) -> None:
+        pool.connection_class = self.connection_class(pool.connection_class)

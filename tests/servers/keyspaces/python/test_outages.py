@@ -1,0 +1,89 @@
+"""Servers that freeze, die, or are not who they claim to be. The last test leaves the primary killed."""
+
+import contextlib
+import dataclasses
+import os
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+from support import Client, Row, connect, in_parallel, until
+
+
+@contextlib.contextmanager
+def frozen(servers):
+    pids = [info["process_id"] for info in servers.everywhere("INFO")]
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def test_a_certificate_must_have_the_declared_name(bare, cache):
+    cache.servers = dataclasses.replace(cache.servers, name="other")
+    bare.profile.peek(Row, 1)
+    assert bare.profile.stats.errors == cache.servers.tls
+
+
+def test_a_missing_password_is_not_an_outage(bare, cache):
+    cache.servers = dataclasses.replace(cache.servers, password="env:NOT_SET")
+    with pytest.raises(RuntimeError, match="password from the environment variable NOT_SET"):
+        bare.profile.peek(Row, 1)
+
+
+def test_a_frozen_cache_delays_only_the_first_calls(app, cache, db, servers):
+    cache.budget, cache.cooldown = 0.6, 60
+    until(lambda: db.is_hit(app.profile, 1) or setattr(cache.breaker, "failures", 0))
+    with frozen(servers):
+        start = time.monotonic()
+        assert in_parallel(50, lambda _: app.profile.get(1)) == [Row(0)] * 50
+        print(f"50 callers took {time.monotonic() - start:.2f} s")
+        start = time.monotonic()
+        for value in range(1, 21):
+            with app.user.changing(1):
+                db.rows[1] = value
+            assert not app.user.invalidate(1) and app.profile.get(1) == Row(value)
+        assert time.monotonic() - start < 10 * cache.budget, "they have waited for the cache"
+    # The retry of the invalidation notices that it is back.
+    until(lambda: not cache.housekeeper.owed)
+    cache.cooldown = cache.breaker.retry_at = 0
+    until(lambda: db.is_hit(app.profile, 1))
+
+
+def test_a_script_delivers_its_invalidations_before_it_ends(module, db):
+    module.profile.source(db.load)
+    module.profile.get_sync(1)
+    script = """import app
+cache = app.deployments["main"]
+cache.budget, cache.breaker.failures, cache.breaker.retry_at = 60, 3, float("inf")
+assert not app.user.invalidate_sync(1)"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+    assert module.profile.peek_sync(Row, 1) is None
+
+
+def test_the_primary_is_killed(module, cache, db, servers):
+    clients = [Client(module, is_async).settings for is_async in (False, True)]
+
+    def is_cached(settings):
+        assert settings.get(11) == Row(1)
+        return settings.peek(Row, 11)
+
+    module.settings.source(db.load)
+    cache.budget, cache.cooldown, cache.lease = 1, 0, 1
+    until(lambda: all(settings.get(11) and settings.peek(Row, 11) for settings in clients))
+    db.rows[11] = 1
+    until(lambda: clients[0].invalidate(11))
+    port = servers.client.get_node_from_key("11").port if cache.cluster else cache.servers.addresses[0][1]
+    [pid] = [info["process_id"] for info in servers.everywhere("INFO") if info["tcp_port"] == port]
+    if cache.cluster:
+        servers.everywhere("CONFIG SET", "cluster-node-timeout", 2000)
+    os.kill(pid, signal.SIGKILL)
+    if cache.sentinels:
+        connect(cache.sentinels)[0].execute_command("SENTINEL", "SET", "main", "down-after-milliseconds", 2000)
+    for settings in clients:
+        assert not is_cached(settings) if len(servers.nodes) == 1 else until(lambda: is_cached(settings))
