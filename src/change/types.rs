@@ -40,6 +40,8 @@ pub enum Subject {
     /// A part of the container, unit or managed cache, such as its memory limit.
     Runtime(&'static str),
     Data,
+    /// A keyspace. Only `diff` reports these.
+    Keyspace(String),
     /// A file that the server does not read itself.
     File(String),
     /// The files on its host.
@@ -67,6 +69,7 @@ impl Subject {
             Subject::Runtime(name) => Some(name),
             Subject::Default(name)
             | Subject::File(name)
+            | Subject::Keyspace(name)
             | Subject::Password(name)
             | Subject::Slots(name)
             | Subject::UnknownNode(name)
@@ -85,6 +88,7 @@ impl fmt::Display for Subject {
             Subject::Setting(name) | Subject::File(name) => f.write_str(name),
             Subject::Runtime(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
+            Subject::Keyspace(name) => write!(f, "keyspace {name}"),
             Subject::Slots(slots) => write!(f, "slots {slots}"),
             Subject::UnknownNode(address) => write!(f, "node at {address}"),
             Subject::Watch(name) => write!(f, "watch {name}"),
@@ -352,8 +356,10 @@ impl Change {
     pub(crate) fn needs_restart(&self) -> bool {
         match &self.action {
             Some(Action::Restart) => true,
-            // Removed servers are not restarted.
-            Some(Action::Risky { commands, .. }) => commands.is_empty() && self.subject != Subject::Server,
+            // Removed servers are not restarted, and keyspaces change in the application.
+            Some(Action::Risky { commands, .. }) => {
+                commands.is_empty() && !matches!(self.subject, Subject::Server | Subject::Keyspace(_))
+            }
             _ => false,
         }
     }

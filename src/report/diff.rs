@@ -139,7 +139,9 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
 /// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
 fn action_label(change: &Change) -> String {
     match (&change.subject, &change.action) {
-        (Subject::Server | Subject::Replacement, Some(Action::Risky { .. })) => "check first".to_owned(),
+        (Subject::Server | Subject::Replacement | Subject::Keyspace(_), Some(Action::Risky { .. })) => {
+            "check first".to_owned()
+        }
         (Subject::File(_), None) => "next start".to_owned(),
         (_, None) => String::new(),
         (_, Some(Action::Commands(_))) => "live".to_owned(),
@@ -233,9 +235,12 @@ fn summary(summary: DiffSummary) -> String {
         replaced,
         changed_deployments,
         moved_slots: slots,
+        changed_keyspaces,
+        queues_to_drain,
     } = summary;
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
         (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
         (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
         (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
@@ -245,6 +250,7 @@ fn summary(summary: DiffSummary) -> String {
         (added, pluralize(added, "new node")),
         (removed, format!("{} removed", pluralize(removed, "node"))),
         (slots, format!("{} move", pluralize(slots, "slot"))),
+        (changed_keyspaces, format!("{} changed", pluralize(changed_keyspaces, "keyspace"))),
         (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
     ];
     let parts: Vec<String> =

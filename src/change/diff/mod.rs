@@ -5,6 +5,7 @@ mod existing;
 mod files;
 mod groups;
 mod hidden;
+mod keyspaces;
 mod nodes;
 mod platforms;
 mod runtime;
@@ -86,6 +87,10 @@ pub struct DiffSummary {
     pub changed_deployments: usize,
     /// Slots of clusters that move to another shard.
     pub moved_slots: usize,
+    /// Keyspaces that are new, changed or removed.
+    pub changed_keyspaces: usize,
+    /// Write-behind queues that must be empty before the change.
+    pub queues_to_drain: usize,
 }
 
 impl Diff<'_> {
@@ -122,6 +127,7 @@ impl Diff<'_> {
             _ => None,
         });
         summary.moved_slots = slots.sum();
+        (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&self.deployments);
         for changes in self.deployments.chunk_by(|a, b| a.0 == b.0) {
             let has = |is_it: fn(&Subject) -> bool| {
                 changes.iter().any(|(_, change)| change.action.is_some() && is_it(&change.subject))
@@ -217,6 +223,7 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
     diff.deployments.retain(|(name, _)| !settled.contains(name));
     diff.deployments.extend(of_groups);
+    diff.deployments.extend(keyspaces::changes(old.model, new.model));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
     diff
 }

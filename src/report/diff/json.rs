@@ -49,6 +49,8 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             slots: summary.moved_slots,
             replaced: summary.replaced,
             deployments: summary.changed_deployments,
+            keyspaces: summary.changed_keyspaces,
+            queues: summary.queues_to_drain,
         },
     })
 }
@@ -83,6 +85,7 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         new: text(&change.wanted),
         cost: match &change.action {
             _ if change.subject == Subject::Server => None,
+            Some(_) if matches!(change.subject, Subject::Keyspace(_)) => Some("by-hand"),
             Some(Action::Commands(_)) => Some("live"),
             Some(Action::Risky { commands, .. }) if !commands.is_empty() => Some("live"),
             Some(Action::Risky { .. } | Action::Restart) => Some("restart"),
@@ -150,4 +153,6 @@ struct DiffSummaryJson {
     slots: usize,
     replaced: usize,
     deployments: usize,
+    keyspaces: usize,
+    queues: usize,
 }
