@@ -1,4 +1,4 @@
-"""The part of a cachewright client that is the same for every spec. It needs Python 3.11, redis-py 8 and msgspec.
+"""The part of a cachewright client that is the same for every spec. It needs Python 3.11, redis-py 8.2 and msgspec.
 
 Each entry and each tag has a key with a random version. An entry stores the versions that were read before its load,
 and is valid only while they match. So deleting one version invalidates any number of entries.

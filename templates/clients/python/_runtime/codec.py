@@ -10,6 +10,7 @@ import msgspec
 from .differences import Difference, differences
 
 SERIALIZERS: dict[str, Any] = {"json": msgspec.json, "msgpack": msgspec.msgpack}
+DECODE_ERRORS = ValueError, msgspec.DecodeError  # In msgspec 0.19, the second is not a ValueError.
 
 
 class InvalidValue(ValueError):
@@ -24,7 +25,7 @@ class Encoded:
 
 
 class Codec:
-    """Both libraries convert what is unambiguous, such as 1 for a `bool`. `decode` raises a `ValueError` otherwise."""
+    """Both libraries convert what is unambiguous, such as 1 for a `bool`. `decode` raises `DECODE_ERRORS` otherwise."""
 
     def __init__(self, kind: Any, encoding: str) -> None:
         self.kind, self.serializer = kind, SERIALIZERS[encoding]
@@ -79,7 +80,7 @@ class Codec:
             else:
                 body = self._encode(self.decode(self._encode(value)))
             decoded = self.decode(body)
-        except (ValueError, TypeError, OverflowError) as error:
+        except (*DECODE_ERRORS, TypeError, OverflowError) as error:
             raise InvalidValue(f"{subject} is not a valid {self.name}: {error}") from error
         found = list(differences(value, decoded, "$"))
         for loss in (one for one in found if one.is_loss):
@@ -90,7 +91,9 @@ class Codec:
 def _plain_str(value: Any) -> str:
     if isinstance(value, str):  # such as a rendered template of Django
         return str.__str__(value)
-    raise TypeError(f"cannot store a {type(value).__name__}; convert it in the source, for example with `list()`")
+    raise TypeError(
+        f"cannot store the type {type(value).__name__}; convert it in the source, for example with `list()`"
+    )
 
 
 def _has_table(schema: Any) -> bool:

@@ -176,7 +176,7 @@ class SyncDriver(Driver):
             self._connecting.release()
 
     def close(self) -> None:
-        with contextlib.ExitStack() as stack:
+        with self._connecting, contextlib.ExitStack() as stack:
             for _ in range(self.deployment.pool_size):  # Waits for the round trips of other threads.
                 stack.callback(self._connections.put, self._connections.get())
             client, self.client = self.client, None

@@ -44,11 +44,18 @@ class Endpoint:
         name = self.name
 
         class Named(base):  # type: ignore[misc]
+            host: str | None
+
             def _connection_arguments(self) -> Any:  # asyncio
                 return super()._connection_arguments() | {"server_hostname": name}
 
             def _wrap_socket_with_ssl(self, socket: Any) -> Any:  # threads
-                return self._build_ssl_context().wrap_socket(socket, server_hostname=name)
+                address = self.host
+                self.host = name
+                try:
+                    return super()._wrap_socket_with_ssl(socket)
+                finally:
+                    self.host = address
 
         return Named if name and self.tls else base
 

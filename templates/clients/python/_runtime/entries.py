@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from . import hashes
-from .codec import SERIALIZERS, Codec
+from .codec import DECODE_ERRORS, SERIALIZERS, Codec
 from .drivers import CacheDown, Command, Driver, milliseconds
 from .keys import Keys, Row, projection, version_lifetime
 from .local import LocalCache
@@ -120,7 +120,7 @@ class Entries:
             if codec and entry and entry.startswith(header) and not is_owed:
                 try:
                     found[row] = codec.decode(body := entry[len(header) :])
-                except ValueError:  # Another release of the application wrote it.
+                except DECODE_ERRORS:  # Another release of the application wrote it.
                     pass
                 else:
                     if self.local:

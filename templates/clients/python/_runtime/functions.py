@@ -59,12 +59,6 @@ class Function:
         bound.arguments.update((name, arguments[name]) for name in self.signature.parameters if name in arguments)
         return await driver.call(functools.partial(self.function, *bound.args, **bound.kwargs), self.is_async)
 
-    async def protect(self, driver: Driver, work: Callable[[Driver], Coroutine[Any, Any, Any]]) -> Any:
-        """Runs `work`, which calls this function. Cancelling cannot stop a thread, so then all of it runs there."""
-        if self.is_async:
-            return await work(driver)
-        return await driver.call(lambda: run(work(driver.deployment.sync_driver)), is_async=False)
-
     def wrap(self, work: Callable[[Driver, Arguments], Coroutine[Any, Any, Any]]) -> Any:
         """A function with the same signature that runs `work` instead. It is async if the original is."""
         cache = self.keys.deployment
@@ -162,3 +156,20 @@ class BatchSource(Source):
         for key in values.keys() - set(wanted):
             raise InvalidValue(f"{self.name} returned the key {key!r}, but was asked for keys such as {wanted[0]!r}")
         return [values.get(key) for key in wanted]
+
+
+class Sink(Function):
+    """Saves one value, which is its first parameter."""
+
+    def __init__(self, function: Callable[..., Any], keys: Keys[...], *supplied: str) -> None:
+        self.value = first_parameter(function, keys, "the value")
+        super().__init__(function, keys, [self.value, *supplied, *keys.parameters])
+
+    async def save(self, driver: Driver, value: Any, row: Row, others: Arguments) -> Any:
+        return await self.call(driver, others | {self.value: value} | dict(zip(self.keys.parameters, row, strict=True)))
+
+    async def protect(self, driver: Driver, work: Callable[[Driver], Coroutine[Any, Any, Any]]) -> Any:
+        """Runs `work`, which calls this function. Cancelling cannot stop a thread, so then all of it runs there."""
+        if self.is_async:
+            return await work(driver)
+        return await driver.call(lambda: run(work(driver.deployment.sync_driver)), is_async=False)

@@ -8,6 +8,8 @@ from typing import Any
 
 import msgspec
 
+from .codec import DECODE_ERRORS
+
 HEADER = b"#"
 
 
@@ -16,7 +18,7 @@ def split(entry: bytes, serializer: Any) -> dict[bytes, bytes]:
     head, _, body = entry.partition(b"\n")
     try:
         fields = serializer.decode(body, type=dict[str, msgspec.Raw])
-    except ValueError:  # For example None.
+    except DECODE_ERRORS:  # For example None.
         fields = {}
     if not fields or "#" in fields:
         return {HEADER: head + b"\n-" + body}
@@ -32,6 +34,6 @@ def join(fields: dict[bytes, bytes], serializer: Any) -> bytes | None:
     try:
         checksum, names = serializer.decode(rest[1:], type=tuple[int, list[str]])
         body: bytes = serializer.encode({name: msgspec.Raw(fields[name.encode()]) for name in names})
-    except (ValueError, KeyError):
+    except (*DECODE_ERRORS, KeyError):
         return None
     return head + b"\n" + body if zlib.crc32(body) == checksum else None

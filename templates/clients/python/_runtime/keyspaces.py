@@ -1,5 +1,6 @@
 """The public classes: one for each strategy. A method that ends in `_sync` is the same for code without asyncio."""
 
+import abc
 import contextlib
 import copy
 import dataclasses
@@ -8,11 +9,11 @@ import typing
 from collections.abc import Callable, Iterable
 from typing import Any, Self, TypeVar
 
-from .codec import Codec, InvalidValue, codec_for
+from .codec import DECODE_ERRORS, Codec, InvalidValue, codec_for
 from .deployment import Deployment
 from .drivers import CacheDown, Driver, SyncDriver, logger, run
 from .entries import Entries
-from .functions import BatchSource, Function, Source, first_parameter
+from .functions import BatchSource, Function, Sink, Source
 from .housekeeper import Invalidation
 from .keys import Arguments, Keys, P, Row, projection
 from .loader import Loader
@@ -61,8 +62,7 @@ class Functions:
 
     source: Source | None = None
     batch_source: BatchSource | None = None
-    sink: Function | None = None
-    value_parameter: str = ""  # of the sink
+    sink: Sink | None = None
 
     def register(self, role: str, function: Function) -> None:
         if earlier := getattr(self, role):
@@ -169,20 +169,13 @@ class Writer(CacheAside[P]):
     def put_sync(self, value: Any, /, *args: P.args, **kwargs: P.kwargs) -> None:
         run(self._put(self.deployment.sync_driver, value, self._row(args, kwargs), self._context))
 
-    async def _put(self, driver: Driver, value: Any, row: Row, context: Arguments) -> Any:
-        raise NotImplementedError
+    @abc.abstractmethod
+    async def _put(self, driver: Driver, value: Any, row: Row, context: Arguments) -> Any: ...
 
-    def _new_sink(self, save: Callable[..., Any], *supplied: str) -> tuple[Function, str]:
-        value = first_parameter(save, self, "the value")
-        return Function(save, self, [value, *supplied, *self.parameters]), value
-
-    def _sink(self) -> Function:
+    def _sink(self) -> Sink:
         if not self._functions.sink:
             raise TypeError(f"`{self.name}` has no sink: decorate a function with `@{self.name}.sink`")
         return self._functions.sink
-
-    def _sink_arguments(self, value: Any, row: Row) -> Arguments:
-        return {self._functions.value_parameter: value, **dict(zip(self.parameters, row, strict=True))}
 
 
 class WriteThrough(Writer[P]):
@@ -190,10 +183,9 @@ class WriteThrough(Writer[P]):
 
     def sink(self, save: F) -> F:
         """Decorates `save(value, key parameters..., context...)`, which must commit. The result updates the cache."""
-        sink, value = self._new_sink(save)
+        sink = Sink(save, self)
         self._functions.register("sink", sink)
-        self._functions.value_parameter = value
-        cached: F = sink.wrap(lambda driver, named: self._put(driver, named[value], self._row_from(named), named))
+        cached: F = sink.wrap(lambda driver, named: self._put(driver, named[sink.value], self._row_from(named), named))
         return cached
 
     async def _put(self, driver: Driver, value: Any, row: Row, context: Arguments) -> Any:
@@ -205,7 +197,7 @@ class WriteThrough(Writer[P]):
             change, has_failed = self._change(row), True
             await change.begin(driver)
             try:
-                result, has_failed = await sink.call(driver, context | self._sink_arguments(value, row)), False
+                result, has_failed = await sink.save(driver, value, row, context), False
                 return result
             finally:
                 await change.end(driver, has_failed)
@@ -230,11 +222,10 @@ class WriteBehind(Writer[P]):
 
     def sink(self, save: F) -> F:
         """Decorates `save(value, revision, key parameters...)`, which must ignore revisions that are not newer."""
-        sink, value = self._new_sink(save, "revision")
+        sink = Sink(save, self, "revision")
         for name in sink.required:
             raise TypeError(f"{sink.name} runs long after `put`, so it cannot take `{name}` from the caller")
         self._functions.register("sink", sink)
-        self._functions.value_parameter = value
         return save
 
     async def flush(self) -> int:
@@ -273,8 +264,7 @@ class WriteBehind(Writer[P]):
         return saved
 
     async def _save(self, driver: Driver, row: Row, revision: int, decode: Callable[[Codec], Any]) -> bool:
-        arguments = self._sink_arguments(decode(self._source().codec), row)
-        await self._sink().call(driver, arguments | {"revision": revision})
+        await self._sink().save(driver, decode(self._source().codec), row, {"revision": revision})
         return await self.deployment.housekeeper.invalidate(driver, self._invalidation(row))
 
     async def _drain(self, driver: Driver, row: Row) -> None:
@@ -287,7 +277,7 @@ class WriteBehind(Writer[P]):
             return
         project, fields = projection(self, tag), []
         for field in await self._queue.fields(driver):
-            with contextlib.suppress(ValueError):  # `flush` reports what it cannot read.
+            with contextlib.suppress(*DECODE_ERRORS):  # `flush` reports what it cannot read.
                 fields += [field] if project(self._queue.row(field)) == row else []
         await self._drain_fields(driver, fields)
 

@@ -13,6 +13,7 @@ from collections.abc import Hashable
 from typing import Any
 
 from .changes import count_writers
+from .codec import DECODE_ERRORS
 from .drivers import CacheDown, Command, Driver, milliseconds
 from .entries import Entries, Entry, Versions, new_version
 from .functions import Source
@@ -30,7 +31,7 @@ class Flight:
     """A load in this process, which other callers can wait for. If it has no body and no error, they try again."""
 
     done: Any
-    expires_at: float  # Nobody waits longer for a load that hangs.
+    expires_at: float  # limits the wait for a load that hangs
     body: bytes | None = None
     error: Exception | None = None
 
@@ -87,7 +88,7 @@ class Loader:
             if flight.error:
                 raise flight.error
             # The other caller may have used the batch source, whose None this source's type does not allow.
-            with contextlib.suppress(ValueError):
+            with contextlib.suppress(*DECODE_ERRORS):
                 if flight.body is not None:
                     self.found[miss.row] = self.source.codec.decode(flight.body)
         return bool(busy)
@@ -107,7 +108,7 @@ class Loader:
         seen: Versions = {name: version for miss in misses for name, version in miss.versions.items()}
         missing: Versions = {name: new_version() for name, version in seen.items() if not version}
         expected, marked = seen | missing, [name for name in seen if name not in self.entries.families]
-        # A lock is named after its versions, so that nobody waits for a load that has been invalidated.
+        # A lock is named after its versions, so callers do not wait for a load that has been invalidated.
         for miss in misses:
             checksum = zlib.crc32(b"".join(expected[name] or b"" for name in miss.versions))
             self.locks[miss] = f"{miss.key}#{checksum:08x}#lock"
@@ -140,7 +141,7 @@ class Loader:
         return raced, busy
 
     async def _load_or_join(self, misses: list[Entry], busy: set[Entry]) -> dict[Entry, Flight]:
-        """Loads what nobody else does. Returns the flights of other callers."""
+        """Loads what no other caller does. Returns the flights of other callers."""
         joined, own = dict[Entry, Flight](), dict[Entry, Flight]()
         names = {miss: self._flight_name(miss) for miss in misses}
         for miss in misses:

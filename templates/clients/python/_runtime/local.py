@@ -6,7 +6,7 @@ import time
 from collections.abc import Collection
 from typing import Any
 
-from .codec import Codec
+from .codec import DECODE_ERRORS, Codec
 from .housekeeper import Housekeeper
 from .keys import Row
 
@@ -25,7 +25,7 @@ class LocalCache:
         """The values that it has. Each caller gets its own copy."""
         found = {}
         for row in rows:
-            with contextlib.suppress(KeyError, ValueError):
+            with contextlib.suppress(KeyError, *DECODE_ERRORS):
                 body, versions, read_at = self._items[row]
                 if time.monotonic() < read_at + self.staleness and housekeeper.changed_at(versions) < read_at:
                     self._items.move_to_end(row)

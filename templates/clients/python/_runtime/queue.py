@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from .codec import Codec, InvalidValue, codec_for
+from .codec import DECODE_ERRORS, Codec, InvalidValue, codec_for
 from .drivers import CacheDown, Command, Driver
 from .housekeeper import Heartbeat
 from .keys import Keys, Row
@@ -81,7 +81,7 @@ class Queue:
         try:
             _, encoding, body = write.split(b" ", 2)
             return codec_for(codec.kind, encoding.decode()).decode(body)
-        except (ValueError, KeyError) as error:
+        except (*DECODE_ERRORS, KeyError) as error:
             raise InvalidValue(f"a write in {self.key} is not a valid {codec.name}: {error}") from error
 
     def _script(self, script: str, field: bytes, *arguments: Any) -> list[Command]:

@@ -1,7 +1,7 @@
 """Changes some fields of a cached hash, without loading it again.
 
 Instead of deleting the entry's version, an update swaps it, before and after the change. If both swaps return what it
-expects, nobody else has changed the entry, and it writes the new fields with the last version.
+expects, there was no other change, and it writes the new fields with the last version.
 """
 
 import contextlib
@@ -46,7 +46,7 @@ class Update(Change[dict[str, Any]]):
             old = hashes.split(entry.stored or b"", self._entries.serializer)
             new = hashes.split(self._entries.serialize(entry, self._tags, body), self._entries.serializer)
             changed = [part for name, value in new.items() if old.get(name) != value for part in (name, value)]
-            # The other fields get no new life. But the hash may expire just before this creates it again.
+            # Keep the TTL. It must be set again in case the hash expires just before HSET.
             expire = [("PEXPIRE", entry.key, self._remaining)] if self._remaining >= 0 else []
             with contextlib.suppress(CacheDown):
                 await driver.send([("HSET", entry.key, *changed), *expire])

@@ -143,7 +143,7 @@ def test_a_dict_has_the_same_types_on_a_miss_and_a_warning(cached, caplog):
             r"load` returned for \S+ is not a valid User: Expected `str`, got `\w+` - at `\$.name`",
         ),
         (User, None, "is not a valid User"),
-        (dict, {"a": object()}, "cannot store a object"),
+        (dict, {"a": object()}, "cannot store the type object"),
         (Order, {"id": "x"}, "is not a valid Order"),
         (Login, Login(token="secret"), r"the SecretStr at `\$.token` comes back changed"),
         (Hidden, Hidden(role="admin"), r"the str at `\$.role` comes back changed"),
