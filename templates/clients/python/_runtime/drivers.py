@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from redis.exceptions import ResponseError
+from redis.exceptions import RedisClusterException, RedisError, ResponseError
 
 from .endpoint import MissingPassword
 
@@ -174,6 +174,12 @@ class SyncDriver(Driver):
                 self._use(self.deployment.connect_sync(self.deployment.budget / 2, retries=1))
         finally:
             self._connecting.release()
+
+    def shard(self, key: str) -> str | None:
+        """The address of the primary that has a key, if this is a cluster and that is known."""
+        with contextlib.suppress(RedisClusterException, RedisError):
+            return self.client.get_node_from_key(key).name if self.deployment.cluster and self.client else None
+        return None
 
     def close(self) -> None:
         with self._connecting, contextlib.ExitStack() as stack:

@@ -1,4 +1,4 @@
-"""Invalidations, and the thread that retries them and keeps leases alive."""
+"""Invalidations, and the threads that retry them and keep leases alive."""
 
 import collections
 import contextlib
@@ -30,6 +30,7 @@ class Invalidation:
 class Heartbeat:
     send: Callable[[Driver], Coroutine[Any, Any, Any]]
     sent_at: float = dataclasses.field(default_factory=time.monotonic)
+    thread: threading.Thread | None = None
 
 
 class Housekeeper:
@@ -42,11 +43,11 @@ class Housekeeper:
         self.restart()
 
     def restart(self) -> None:
-        """Also for a child process. It keeps what its parent knows to be invalid, but has no thread and no leases."""
+        """Also for a child process. It keeps what its parent knows to be invalid, but has no threads and no leases."""
         self.heartbeats: set[Heartbeat] = set()
         self._locks: collections.deque[str] = collections.deque()
         self._mutex, self._wake = threading.Lock(), threading.Event()
-        self._thread: threading.Thread | None = None
+        self._has_threads = False
         if self.owed:
             self._start()
 
@@ -101,35 +102,27 @@ class Housekeeper:
 
     def finish(self) -> None:
         """The last attempt before the process ends."""
-        self._work()
+        self._retry()
         if self.owed:
             logger.error("%s: %d invalidations did not arrive", self.deployment.name, len(self.owed))
 
     def _start(self) -> None:
         with self._mutex:
-            if not self._thread:
-                self._thread = threading.Thread(target=self._loop, name="cachewright", daemon=True)
-                self._thread.start()
+            if not self._has_threads:
+                self._has_threads = True
+                _start_thread(self._repeat, self._retry, self._wake)
+                _start_thread(self._repeat, self._send_heartbeats, threading.Event())
 
-    def _loop(self) -> None:
+    def _repeat(self, work: Callable[[], None], wake: threading.Event) -> None:
         while True:
-            self._wake.wait(min(RETRY_SECONDS, self.deployment.lease / 6))
-            self._wake.clear()
+            wake.wait(min(RETRY_SECONDS, self.deployment.lease / 6))
+            wake.clear()
             try:
-                self._work()
+                work()
             except Exception:  # noqa: BLE001
-                logger.exception("%s: cannot retry invalidations", self.deployment.name)
+                logger.exception("%s: a background task has failed", self.deployment.name)
 
-    def _work(self) -> None:
-        self._send_due()
-        # In random order, so that a shard that is down does not hold up the others.
-        owed = list(self.owed.values())
-        for invalidation in random.sample(owed, len(owed)):
-            if not run(self.invalidate(self.deployment.sync_driver, invalidation, retrying=True)):
-                break
-            self._send_due()
-
-    def _send_due(self) -> None:
+    def _retry(self) -> None:
         driver, locks = self.deployment.sync_driver, list[Command]()
         with contextlib.suppress(IndexError):
             while True:
@@ -137,8 +130,29 @@ class Housekeeper:
         with contextlib.suppress(CacheDown):
             if locks:
                 run(driver.send(locks, retrying=True))
+        # One attempt for each shard that is down, so that it does not hold up the others.
+        failed = set()
+        owed = list(self.owed.values())
+        for invalidation in random.sample(owed, len(owed)):  # A single one may fail too, for lack of permission.
+            shards = driver.shard(invalidation.version), driver.shard(invalidation.family or invalidation.version)
+            attempt = shards, invalidation.wait
+            if attempt not in failed and not run(self.invalidate(driver, invalidation, retrying=True)):
+                failed.add(attempt)
+
+    def _send_heartbeats(self) -> None:
+        """Each in its own thread: one for a frozen shard must not delay the others. Only slow work needs any."""
+
+        def send(heartbeat: Heartbeat) -> None:
+            with contextlib.suppress(CacheDown):
+                run(heartbeat.send(self.deployment.sync_driver))
+
         for heartbeat in list(self.heartbeats):
-            if heartbeat in self.heartbeats and time.monotonic() > heartbeat.sent_at + self.deployment.lease / 3:
-                heartbeat.sent_at = time.monotonic()
-                with contextlib.suppress(CacheDown):
-                    run(heartbeat.send(driver))
+            is_due = time.monotonic() > heartbeat.sent_at + self.deployment.lease / 3
+            if is_due and not (heartbeat.thread and heartbeat.thread.is_alive()):
+                heartbeat.sent_at, heartbeat.thread = time.monotonic(), _start_thread(send, heartbeat)
+
+
+def _start_thread(work: Callable[..., None], *arguments: Any) -> threading.Thread:
+    thread = threading.Thread(target=work, args=arguments, name="cachewright", daemon=True)
+    thread.start()
+    return thread

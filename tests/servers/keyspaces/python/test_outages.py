@@ -6,10 +6,12 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
 
 import pytest
-from support import Client, Row, connect, in_parallel, until
+from app._runtime.housekeeper import Invalidation
+from support import LONG, Client, Row, connect, in_parallel, until
 
 
 @contextlib.contextmanager
@@ -53,6 +55,30 @@ def test_a_frozen_cache_delays_only_the_first_calls(app, cache, db, servers):
     until(lambda: not cache.housekeeper.owed)
     cache.cooldown = cache.breaker.retry_at = 0
     until(lambda: db.is_hit(app.profile, 1))
+
+
+def test_a_shard_that_is_down_holds_up_no_other(module, cache, monkeypatch):
+    """With simulated shards: in a real cluster, one that is down stops the others after a few seconds."""
+    release, sent, driver = threading.Event(), [], cache.sync_driver
+
+    async def send(*stages, **_):
+        key = stages[-1][0][1]
+        if key.startswith("user:0"):
+            release.wait(LONG)
+            raise module.CacheDown
+        sent.append(key)
+
+    monkeypatch.setattr(driver, "send", send)
+    monkeypatch.setattr(driver, "shard", lambda key: key.startswith("user:0"))
+    cache.lease = 0.05
+    for key in "user:0", "user:1":
+        cache.housekeeper.keep_alive(lambda driver, key=key: driver.send([("ZADD", key)]))
+    until(lambda: len(sent) > 2)
+    cache.housekeeper.heartbeats.clear()
+    release.set()
+    cache.housekeeper.owed |= {key: Invalidation(key, False) for key in [*(f"user:0{n}" for n in range(99)), "user:2"]}
+    cache.housekeeper.finish()
+    assert "user:2" in sent
 
 
 def test_a_script_delivers_its_invalidations_before_it_ends(module, db):

@@ -73,6 +73,14 @@ class Table(pydantic.BaseModel):
     __table__ = "as in SQLModel"
 
 
+class Guest(pydantic.BaseModel):
+    role: str
+
+
+class Admin(pydantic.BaseModel):
+    role: str
+
+
 class Markup(str):
     pass
 
@@ -128,6 +136,15 @@ def test_a_hit_equals_the_miss(cached, caplog, kind, value, expected):
     assert "is_admin=1" not in repr(miss) and "2026, 1, 1," not in repr(miss)
 
 
+def test_a_time_in_the_hour_that_repeats(cached):
+    class Repeating(datetime.tzinfo):
+        def utcoffset(self, time):
+            return datetime.timedelta(hours=2 - time.fold)
+
+    get, _ = cached(datetime.datetime, NOW.replace(tzinfo=Repeating()))
+    assert get().isoformat() == "2026-01-02T03:04:05+02:00"
+
+
 def test_a_dict_has_the_same_types_on_a_miss_and_a_warning(cached, caplog):
     get, stats = cached(dict, {"id": ID, "pair": (1, 2)})
     assert get() == get() == {"id": str(ID), "pair": [1, 2]} and stats.hits == 1
@@ -147,6 +164,7 @@ def test_a_dict_has_the_same_types_on_a_miss_and_a_warning(cached, caplog):
         (Order, {"id": "x"}, "is not a valid Order"),
         (Login, Login(token="secret"), r"the SecretStr at `\$.token` comes back changed"),
         (Hidden, Hidden(role="admin"), r"the str at `\$.role` comes back changed"),
+        (Guest | Admin, Admin(role="x"), r"the Admin at `\$` comes back as a Guest"),
         (list[Price], [Price(1)], r"the int at `\$.0.cents` comes back changed"),
     ],
 )
