@@ -97,6 +97,12 @@ impl ValueDomain {
             // Redis 8.2 rejects an overflow without reporting the bounds.
             highest = i64::MAX.into();
         }
+        // From Valkey 9.1 on, a size can be signed. The largest `u64` is then -1, and accepted.
+        if number == NumberFormat::Memory
+            && let Some((-1, max)) = error_for("-2")?.and_then(|reason| parse_bounds(&reason, base))
+        {
+            return Ok(ValueDomain::Range(number, -1, max));
+        }
         Ok(match known {
             Some(ValueDomain::Range(format, min, max))
                 if *format == number && *min <= 0 && *max >= i64::MAX.into() =>
@@ -223,6 +229,8 @@ mod tests {
         let memory =
             [("?", "argument must be a memory value"), ("18446744073709551615", "greater or equal to 0")];
         assert_eq!(infer_from(&memory), ValueDomain::Range(NumberFormat::Memory, 0, i64::MAX.into()));
+        let signed = [memory[0], ("-2", "argument must be between -1 and 99 inclusive")];
+        assert_eq!(infer_from(&signed), ValueDomain::Range(NumberFormat::Memory, -1, 99));
         let between = [("?", octal), ("0", "argument must be between 1 and 1411 inclusive")];
         assert_eq!(infer_from(&between), ValueDomain::Range(NumberFormat::Octal, 1, 0o1411));
         let words = [("?", "argument(s) must be one of the following: no, yes"), ("no yes", "no")];

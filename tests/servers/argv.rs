@@ -3,10 +3,12 @@
 use cachewright::import::Stack;
 
 use crate::support::launch::Launch;
-use crate::support::servers::{Engine, Server, Servers, in_parallel};
+use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
 
-const COMMAND_LINES: [&[&str]; 11] = [
-    &["--hz 20", "--dbfilename", "a \"b\""],
+const QUOTED: &[&str] = &["--dbfilename", "a \"b\""];
+const COMMAND_LINES: [&[&str]; 12] = [
+    &["--hz 20", "--dbfilename", "a b"],
+    QUOTED,
     &["--save 60", "1"],
     &["--save", "60 1"],
     &["--save", "60", "1", "--save", ""],
@@ -40,7 +42,11 @@ fn arguments_have_the_effect_of_their_lines() {
             (args, real, settings(server.launch().line(derived_lines(server, args))))
         });
         assert!(outcomes[0].1.is_some(), "{server} does not start");
-        let differences: Vec<_> = outcomes.iter().filter(|(_, real, derived)| real != derived).collect();
+        let mut differences: Vec<_> = outcomes.iter().filter(|(_, real, derived)| real != derived).collect();
+        // These do not escape quotes, and refuse to start (valkey-io/valkey#2036). We read what the user meant.
+        if server.engine == Engine::Valkey && (Version(8, 1, 0)..Version(8, 1, 2)).contains(&server.version) {
+            assert!(matches!(differences.remove(0), (args, None, Some(_)) if *args == QUOTED), "{server}");
+        }
         assert!(differences.is_empty(), "{server}: {differences:?}");
     });
 }

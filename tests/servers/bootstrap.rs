@@ -236,9 +236,9 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
             command.args(["--wait", "40"]).env("REDISCLI_AUTH", password.unwrap_or_default());
             command.output().expect("a shell")
         };
-        let runs: Vec<Output> = (0..30).map(|_| run()).take_while(killed).collect();
+        let last = (0..30).map(|index| (index, run())).find(|(_, output)| !killed(output));
         // Five nodes are added, three get slots, and three become replicas.
-        assert!((11..30).contains(&runs.len()), "{server}: {runs:?}");
+        let Some((runs @ 11.., _)) = last else { panic!("{server}: {last:?}") };
         fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
         let formed = fleet.myself_lines();
         let slots: Vec<&str> = formed.iter().map(|line| line.splitn(6, ' ').nth(5).unwrap_or("")).collect();
@@ -253,7 +253,7 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         crate::support::wait::until("the primary is a replica", || fleet.myself_lines()[0].contains("slave"));
         fleet.assert_exit(&fleet.run_bootstrap(), 0, "nothing was changed");
         assert_orphaned_slots_need_an_operator(&fleet);
-        eprintln!("{server}: formed after {} killed runs", runs.len());
+        eprintln!("{server}: formed after {runs} killed runs");
     });
 }
 

@@ -11,7 +11,10 @@ use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology};
 
-const RISKS: &str = "downtime,lockout,removal,irreversible";
+/// What the current edit may risk. `unchecked` is for a host that was removed, and comes back with its old data.
+fn risks(site: &Site) -> String {
+    format!("downtime,lockout,removal,irreversible{}", if site.edits % 3 == 1 { ",unchecked" } else { "" })
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -38,7 +41,7 @@ fn edit(spec: &mut Spec, number: usize) {
 
 /// Runs `apply` until a random moment in one of its first steps. Returns that step, or `None` if the run has ended before.
 fn interrupt(site: &Site, fault: Fault, replica: &str, random: &mut Random) -> Option<String> {
-    let mut command = site.command(&["apply", "--yes", "--allow", RISKS]);
+    let mut command = site.command(&["apply", "--yes", "--allow", &risks(site)]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let (mut output, (sender, steps)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
     // A step is announced with `...`, and its line ends when it is done.
@@ -99,7 +102,7 @@ pub(super) fn survive(site: &mut Site, fault: Fault, count: usize) {
                 break;
             }
         }
-        site.apply(RISKS);
+        site.apply(&risks(site));
         site.edits = number + 1;
         if interruptions == count {
             break;

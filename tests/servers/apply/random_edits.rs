@@ -69,7 +69,12 @@ fn diff_drift_and_apply_agree_on_random_edits() {
         let () = site.query("h1", "SET key value");
         for _ in 0..if is_exhaustive() { 40 } else { 5 } {
             std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
+            let was_renamed = site.spec.config.get("dbfilename").is_some_and(|name| name.contains("other"));
             (0..=random.below(2)).for_each(|_| edit(&mut site.spec, &mut random));
+            // Before 7.0, the name changes live and the old file stays. `apply` rightly refuses to go back to that.
+            if was_renamed && server.version.0 < 7 {
+                site.spec.set("dbfilename", "\"other.rdb\"");
+            }
             let drift = site.run(&["drift"]);
             let diff = run_in(&site.path(""), &["diff", "old.toml", "site.toml", "--format=json"]);
             let context = format!("{:?}\n{}{}", site.spec, diff.combined_output(), drift.combined_output());
