@@ -139,6 +139,8 @@ fn try_setting(
     );
     if !shown
         || directive.owner == SettingOwner::Server
+        // `diff` must also be right for the later patches of the declared version.
+        || directive.at(old.model.deployments[0].target.versions.last).is_some_and(|last| last.runtime != facts.runtime)
         || directive.secret
         || EXCLUDED.contains(&directive.name)
     {

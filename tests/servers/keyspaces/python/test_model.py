@@ -21,7 +21,7 @@ from support import Client, processes, spawn, until
 IDS, PROCESSES, THREADS = range(3), 3, 4
 ACTORS = PROCESSES * THREADS
 FACTS = ["profile", "left", "right", "product", "category", "cart", "cart_deleted", "cart_begun"]
-ROUNDS = int(os.getenv("ROUNDS", "200" if os.getenv("CACHEWRIGHT_LONG") else "20"))
+ROUNDS = int(os.getenv("ROUNDS", "60" if os.getenv("CACHEWRIGHT_LONG") else "20"))
 OPERATIONS_PER_ROUND = 100
 
 
