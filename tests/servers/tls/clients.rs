@@ -104,7 +104,8 @@ fn keys_can_have_a_password() {
         );
         let placement = format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n");
         spec.add_deployment("protected", &(placement + &table));
-        if server.version < Version(6, 2, 2) {
+        // The spec has only the minor version, so it must also work on 6.2.0.
+        if server.version < Version(7, 0, 0) {
             let reason = spec.render_error();
             assert!(reason.contains("`tls.key-file-password` needs Redis 6.2.2"), "{server}: {reason}");
             println!("{server}: check refuses a key with a password");
