@@ -12,7 +12,11 @@ probe_log() { inspect '{{range .State.Health.Log}}{{.ExitCode}} {{.Output}}{{end
 store_key() { [ "$(cli set key value)" = OK ]; }
 # Like `down` and `up`, but does not leave anonymous volumes behind.
 recreate() { "$COMPOSE" stop --timeout 4 && "$COMPOSE" rm --force --volumes && "$COMPOSE" up --detach; }
-key_count() { echo "keys=$(cli dbsize)"; }
+# Waits until the server listens and has loaded its data.
+key_count() {
+    until count=$(cli dbsize 2>&1) && [[ $count =~ ^[0-9]+$ ]] || ((SECONDS > 120)); do :; done
+    echo "keys=$count"
+}
 
 # Writes 100 MB, in values that fill their allocations.
 fill() { seq -f 'setrange key%g 1048000 x' 100 | timeout 20 docker exec -i "$(store)" redis-cli > /dev/null; }
