@@ -79,8 +79,9 @@ impl ValueDomain {
         let (base, extremes) = match number {
             NumberFormat::Integer => (10, vec![i64::MAX.to_string(), i64::MIN.to_string(), "0".to_owned()]),
             NumberFormat::Octal => (8, vec![format!("{:o}", i64::MAX), "0".to_owned()]),
+            // A signed setting reads the largest `u64` as -1, which can be valid, and 2^63 as its lowest value.
             NumberFormat::Memory | NumberFormat::MemoryOrPercent(_) => {
-                (10, vec![u64::MAX.to_string(), "0".to_owned()])
+                (10, [u64::MAX, 1 << 63, 0].map(|size| size.to_string()).to_vec())
             }
         };
         // If the server accepts all extreme values, assume that it stores the setting as a `u64`. A setting that
@@ -90,18 +91,10 @@ impl ValueDomain {
         for extreme in extremes {
             let Some(reason) = error_for(&extreme)? else { continue };
             if let Some((min, max)) = parse_bounds(&reason, base) {
-                // The reported minimum may be negative, but sizes cannot be written with a sign.
-                let min = if number == NumberFormat::Integer { min } else { min.max(0) };
-                return Ok(ValueDomain::Range(number, min, max));
+                return Ok(ValueDomain::Range(number, if percent { min.max(0) } else { min }, max));
             }
             // Redis 8.2 rejects an overflow without reporting the bounds.
             highest = i64::MAX.into();
-        }
-        // From Valkey 9.1 on, a size can be signed. The largest `u64` is then -1, and accepted.
-        if number == NumberFormat::Memory
-            && let Some((-1, max)) = error_for("-2")?.and_then(|reason| parse_bounds(&reason, base))
-        {
-            return Ok(ValueDomain::Range(number, -1, max));
         }
         Ok(match known {
             Some(ValueDomain::Range(format, min, max))
@@ -229,7 +222,7 @@ mod tests {
         let memory =
             [("?", "argument must be a memory value"), ("18446744073709551615", "greater or equal to 0")];
         assert_eq!(infer_from(&memory), ValueDomain::Range(NumberFormat::Memory, 0, i64::MAX.into()));
-        let signed = [memory[0], ("-2", "argument must be between -1 and 99 inclusive")];
+        let signed = [memory[0], ("9223372036854775808", "argument must be between -1 and 99 inclusive")];
         assert_eq!(infer_from(&signed), ValueDomain::Range(NumberFormat::Memory, -1, 99));
         let between = [("?", octal), ("0", "argument must be between 1 and 1411 inclusive")];
         assert_eq!(infer_from(&between), ValueDomain::Range(NumberFormat::Octal, 1, 0o1411));

@@ -114,6 +114,8 @@ pub(super) fn read_memory(
     numeric: NumericRange,
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
+    // Valkey 9.0 has a size whose minimum is -1, but cannot read or print the sign (valkey-io/valkey#3443).
+    let has_sign = numeric.min < 0 && context.server.is_valkey_at_least(9, 1);
     if let Some(size) = context.parse_size(arg) {
         if context.server.is_before_7() && size.signed() < 0 {
             return Err(if size.misread.is_some() {
@@ -126,13 +128,13 @@ pub(super) fn read_memory(
         if numeric.min < 0 && size.signed() < 0 {
             let number = i128::from(size.signed());
             check_range(number, numeric)?;
-            return Ok(ParseOutcome::new(Value::Integer(number), Some(Misread::Wraps)));
+            let value = if has_sign { Value::Integer(number) } else { Value::Bytes(size.bits) };
+            return Ok(ParseOutcome::new(value, Some(Misread::Wraps)));
         }
         return size_in_range(size, numeric);
     }
-    // If -1 means "no limit", plain negative integers are accepted too (Valkey 9.1).
     match string2ll(arg) {
-        Some(number) if numeric.min < 0 && number < 0 => {
+        Some(number) if has_sign && number < 0 => {
             let number = i128::from(number);
             check_range(number, numeric).map(|()| ParseOutcome::exact(Value::Integer(number)))
         }

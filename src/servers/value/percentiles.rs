@@ -47,8 +47,8 @@ pub(super) fn read_percentiles(
     if matches!(args.as_slice(), [only] if only.is_empty()) {
         args.clear();
     }
-    // Valkey 9 reads numbers without the C library.
-    let syntax = if context.server.is_valkey_at_least(9, 0) { FloatSyntax::Decimal } else { FloatSyntax::C };
+    // Valkey 9.1 reads numbers without the C library. So do earlier builds with the option `USE_FAST_FLOAT`.
+    let syntax = if context.server.is_valkey_at_least(9, 1) { FloatSyntax::Decimal } else { FloatSyntax::C };
     let percentiles: Result<Vec<Percentile>, ValueError> = args
         .iter()
         .map(|arg| {
