@@ -240,8 +240,8 @@ add_line() {
             ;;
         unescaped)
             case $value in
-                *[\\\""$return$newline"]*)
-                    give_up "the secret for '$2' contains a double quote, a backslash or a line break, which this server loses when it rewrites its file: choose another one"
+                *[\\\"]*)
+                    give_up "the secret for '$2' contains a double quote or a backslash, which this server loses when it rewrites its file: choose another one"
                     ;;
             esac
             ;;

@@ -402,7 +402,7 @@ fn odd_passwords_work_exactly_or_are_rejected_clearly() {
         // Characters of `requirepass` that these servers lose when they rewrite their files.
         let mangled: &[char] = match (server.engine, server.version) {
             (Engine::Redis, Version(6, 0, _)) => &[' ', '\'', '"', '\n', '\t'],
-            (Engine::Valkey, Version(8, 1, 0 | 1)) => &['"', '\\', '\n'], // The last is only a precaution.
+            (Engine::Valkey, Version(8, 1, 0 | 1)) => &['"', '\\'],
             _ => &[],
         };
         for (user, login) in logins {

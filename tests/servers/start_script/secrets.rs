@@ -158,7 +158,7 @@ fn secrets_that_a_server_would_change_are_rejected() {
 
         let spec = spec.replace("[redis.", "[valkey.").replace("6.0.16", "8.1.1");
         let mut unescaped = StartScript::new(shell, &spec, "cache", "here");
-        for secret in ["a\"b", "a\\b", "a\nb"] {
+        for secret in ["a\"b", "a\\b"] {
             unescaped.set_env("PASSWORD", secret);
             unescaped.assert_fails("choose another");
         }
@@ -174,11 +174,11 @@ fn secrets_that_a_server_would_change_are_rejected() {
 fn passwords_survive_config_rewrite() {
     let spec = SPEC.split("masterauth").next().unwrap();
     for (engine, version, expected_accepted) in
-        [(Engine::Redis, "6.0", 1), (Engine::Valkey, "8.1", 2), (Engine::Redis, "7.0", 4)]
+        [(Engine::Redis, "6.0", 1), (Engine::Valkey, "8.1", 3), (Engine::Redis, "7.0", 5)]
     {
         let server = Servers::get(engine, version);
         let mut accepted = 0;
-        for secret in ["a b", "it's", "a\"b", "a\\b"] {
+        for secret in ["a b", "it's", "a\"b", "a\\b", "a\r\nb"] {
             let port = Port::reserve();
             let spec = spec
                 .replace("VERSION", &server.version.to_string())

@@ -38,18 +38,17 @@ pub(crate) fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
     Ok(quoted)
 }
 
-/// Checks that an argument is unchanged after being quoted without escaping, which `CONFIG REWRITE` of Valkey 8.1.1
-/// does to every string (measured; 8.0.1 and 9.1.2 escape).
+/// Checks that an argument survives `CONFIG REWRITE` of Valkey 8.1.1, which only escapes control characters (measured;
+/// 8.0.1 and 9.1.2 escape correctly).
 ///
 /// # Errors
-/// A double quote, a backslash, or a character that needs an escape.
+/// A double quote or a backslash.
 pub(crate) fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
-    let needs_escape = |byte: &u8| matches!(byte, b'"' | b'\\' | b'\n' | b'\r' | 0);
-    match arg.iter().position(needs_escape) {
+    match arg.iter().position(|byte| matches!(byte, b'"' | b'\\')) {
         None => Ok(()),
         Some(offset) => {
-            let reason = "contains a double quote, a backslash or a line break, which this server loses when \
-                          it writes the file again";
+            let reason =
+                "contains a double quote or a backslash, which this server loses when it rewrites its file";
             Err(Unrepresentable::new(TextFormat::RedisConf, "a value", reason).at(offset))
         }
     }
