@@ -64,7 +64,7 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
         (Some(queue), _) => {
             let risk = format!(
                 "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run \
-                 `flush` with the old client until `HLEN {queue}` is 0"
+                 `flush` with the old client until `HLEN {queue}`, sent as an admin, is 0"
             );
             change.action(risky(Some(Risk::DataLoss), risk))
         }
