@@ -27,6 +27,10 @@ Command = tuple[Any, ...]
 logger = logging.getLogger("cachewright")
 
 
+class BestEffort(tuple[Any, ...]):
+    """A command that the server may refuse."""
+
+
 class CacheDown(Exception):
     """The cache refused a command, or did not answer in time."""
 
@@ -82,7 +86,7 @@ class Driver(abc.ABC):
             else:
                 replies = await self._round_trip(commands, wait, retrying)
             for index, reply in enumerate(replies):
-                if isinstance(reply, Exception):
+                if isinstance(reply, Exception) and not isinstance(commands[index], BestEffort):
                     if not str(reply).startswith("WRONGTYPE") or commands[index][0] != "HGETALL":
                         raise reply
                     replies[index] = {}  # Like MGET, report a key of another type as missing.

@@ -3,13 +3,14 @@
 import collections
 import contextlib
 import dataclasses
+import os
 import random
 import threading
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from .drivers import CacheDown, Command, Driver, logger, run
+from .drivers import BestEffort, CacheDown, Command, Driver, logger, run
 
 if TYPE_CHECKING:
     from .deployment import Deployment
@@ -83,8 +84,11 @@ class Housekeeper:
         """Deletes a version, which also works on a full server. Returns whether the cache has confirmed."""
         version, family = invalidation.version, [("DEL", invalidation.family)] if invalidation.family else []
         with contextlib.suppress(CacheDown), self.delivering(invalidation):
+            # From Redis 7.2 on, WAIT only covers what its own connection wrote. If the version is already gone, DEL
+            # writes nothing, although the replica may still have it.
             wait = version if invalidation.wait else None
-            await driver.send(after, family, [("DEL", version)], wait=wait, retrying=retrying)
+            write: list[Command] = [BestEffort(("SET", version, os.urandom(8).hex(), "PX", 1000))] if wait else []
+            await driver.send(after, family, [*write, ("DEL", version)], wait=wait, retrying=retrying)
             return True
         return False
 

@@ -15,8 +15,8 @@ from support import LONG, Client, Row, connect, in_parallel, until
 
 
 @contextlib.contextmanager
-def frozen(servers):
-    pids = [info["process_id"] for info in servers.everywhere("INFO")]
+def frozen(servers, roles=("master", "slave")):
+    pids = [info["process_id"] for info in servers.everywhere("INFO") if info["role"] in roles]
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
@@ -55,6 +55,18 @@ def test_a_frozen_cache_delays_only_the_first_calls(app, cache, db, servers):
     until(lambda: not cache.housekeeper.owed)
     cache.cooldown = cache.breaker.retry_at = 0
     until(lambda: db.is_hit(app.profile, 1))
+
+
+def test_an_invalidation_is_repeated_until_a_replica_confirms_it(app, cache, servers, caplog):
+    assert app.settings.invalidate(1)  # So the next one finds nothing to delete.
+    cache.budget = 3
+    with frozen(servers, roles=["slave"]):
+        is_confirmed = app.settings.invalidate(1)
+        # The spec only sets `wait-for-replica` if there are replicas.
+        assert is_confirmed == (len(servers.nodes) == 1) == (not cache.housekeeper.owed)
+        assert is_confirmed or "no replica has confirmed a change of settings:{1}" in caplog.text
+    assert not cache.breaker.failures
+    until(lambda: not cache.housekeeper.owed)
 
 
 def test_a_shard_that_is_down_holds_up_no_other(module, cache, monkeypatch):
