@@ -31,6 +31,14 @@ const PASSWORD: &str = "it's a \"secret\" $HOME";
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
+fn oddest_password(server: &Server) -> &'static str {
+    let mangles_quotes = match server.catalog_engine() {
+        Engine::Valkey => server.version == Version(8, 1, 1),
+        _ => server.version < Version(6, 2, 0),
+    };
+    if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD }
+}
+
 fn insert_setting(settings: &mut Settings, engine: Engine, name: &str, value: SettingValue) {
     settings.set(Setting {
         name: name.to_owned(),
@@ -227,7 +235,7 @@ fn oldest_and_newest() -> Vec<&'static Server> {
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms_however_often_the_script_is_killed() {
     in_parallel(oldest_and_newest(), |server| {
-        let password = (server.version > Version(7, 0, 0)).then_some(PASSWORD);
+        let password = (server.version > Version(7, 0, 0)).then(|| oddest_password(server));
         let fleet = cluster(server, password);
         let script = fleet.script();
         let killed = |output: &Output| output.status.code().is_none();
@@ -335,11 +343,7 @@ fn replicated(server: &'static Server, password: Option<&'static str>) -> Fleet 
 #[ignore = "needs servers: run scripts/test"]
 fn replication_is_set_up_and_failovers_are_kept() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mangles_quotes = match server.catalog_engine() {
-            Engine::Valkey => server.version == Version(8, 1, 1),
-            _ => server.version < Version(6, 2, 0),
-        };
-        for password in [None, Some(if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD })] {
+        for password in [None, Some(oddest_password(server))] {
             let mut fleet = replicated(server, password);
             fleet.assert_exit(&fleet.run_bootstrap(), 0, "follow one primary");
             fleet.nodes[0].command(&["SET", "key", "value"]);
