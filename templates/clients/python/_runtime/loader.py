@@ -22,6 +22,9 @@ from .keys import Arguments, Row
 # How often a caller starts again because a version changed under it, before it loads without storing.
 MAX_RACES = 3
 POLL_SECONDS = 0.002, 0.05  # the first and the longest pause while another process loads
+# How long a lock outlasts its load in a cluster. It can be on another node than its entry, so a caller could otherwise
+# miss the entry, then get the lock, and load again.
+LOCK_GRACE_MS = 100
 # The keys that the calls around this one are loading. A source that asks for one of them must not wait for itself.
 _outer_keys = contextvars.ContextVar("outer_keys", default=frozenset[str]())
 
@@ -207,9 +210,8 @@ class Loader:
         for one in loaded:
             commands += self.entries.store(one.entry.key, self.entries.serialize(one.entry, one.tags, one.body))
         commands += self.entries.extend({name for one in loaded for name in one.entry.versions})
-        # In a cluster, the lock could be gone before the entry is there, and someone would load it again.
         locks = [self.locks[miss] for miss in locked]
-        commands += [("PEXPIRE", lock, 100) if self.cache.cluster else ("DEL", lock) for lock in locks]
+        commands += [("PEXPIRE", lock, LOCK_GRACE_MS) if self.cache.cluster else ("DEL", lock) for lock in locks]
         if commands:
             await self.driver.send(commands)
         for miss in locked:

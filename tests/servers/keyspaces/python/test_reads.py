@@ -49,7 +49,8 @@ def test_an_entry_of_another_release_is_a_miss(app, db, new_client):
     assert not db.is_hit(app.profile, 1) and db.is_hit(app.profile, 1)
 
 
-def test_callers_share_one_load(app, db):
+def test_callers_share_one_load(app, db, monkeypatch):
+    monkeypatch.setattr("app._runtime.loader.LOCK_GRACE_MS", 1000 * LONG)  # 60 TLS handshakes take longer than it.
     ready = processes.Value("i")
 
     def twenty():
