@@ -91,6 +91,7 @@ impl ValueDomain {
         for extreme in extremes {
             let Some(reason) = error_for(&extreme)? else { continue };
             if let Some((min, max)) = parse_bounds(&reason, base) {
+                // A negative minimum is only how the server stores percentages.
                 return Ok(ValueDomain::Range(number, if percent { min.max(0) } else { min }, max));
             }
             // Redis 8.2 rejects an overflow without reporting the bounds.

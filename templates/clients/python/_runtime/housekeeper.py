@@ -85,7 +85,7 @@ class Housekeeper:
         version, family = invalidation.version, [("DEL", invalidation.family)] if invalidation.family else []
         with contextlib.suppress(CacheDown), self.delivering(invalidation):
             # From Redis 7.2 on, WAIT only covers what its own connection wrote. If the version is already gone, DEL
-            # writes nothing, although the replica may still have it.
+            # writes nothing, although the replica may still have it. The SET gives WAIT something to wait for.
             wait = version if invalidation.wait else None
             write: list[Command] = [BestEffort(("SET", version, os.urandom(8).hex(), "PX", 1000))] if wait else []
             await driver.send(after, family, [*write, ("DEL", version)], wait=wait, retrying=retrying)
