@@ -9,17 +9,16 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
 use std::fmt::Write as _;
-use std::fs;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use cachewright::live::Request;
-use cachewright::model::hidden_directives;
-use cachewright::servers::catalog::{Build, Engine, Modules, Target};
+use cachewright_live::Request;
+use cachewright_model::hidden_directives;
+use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 
 const SERVERS: u16 = 64;
 /// How often each command runs. The median time is reported.

@@ -8,11 +8,10 @@ mod fleet;
 
 use std::path::Path;
 
-use cachewright::check::{self, Checked};
-use cachewright::diagnostic::Diagnostics;
-use cachewright::model;
-use cachewright::render::{RenderOptions, render_all};
-use cachewright::spec::{self, FileReader};
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::spec::FileReader;
+use cachewright_model::{Checked, spec};
+use cachewright_render::{RenderOptions, render_all};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
 
@@ -47,12 +46,12 @@ fn bench_fleet(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize
     });
     let decoded = spec::decode(&layers, &mut Diagnostics::default()).unwrap();
     group.bench_with_input(BenchmarkId::new("lower", nodes), &decoded, |bencher, decoded| {
-        bencher.iter(|| model::lower(decoded, &layers, &mut Diagnostics::default()));
+        bencher.iter(|| cachewright_model::lower(decoded, &layers, &mut Diagnostics::default()));
     });
     let mut diagnostics = Diagnostics::default();
-    let lowered = model::lower(&decoded, &layers, &mut diagnostics);
+    let lowered = cachewright_model::lower(&decoded, &layers, &mut diagnostics);
     group.bench_with_input(BenchmarkId::new("check", nodes), &lowered, |bencher, lowered| {
-        bencher.iter(|| check::check(lowered));
+        bencher.iter(|| cachewright_lint::check(lowered));
     });
     let checked = Checked::new(lowered, &diagnostics).unwrap();
     group.bench_with_input(BenchmarkId::new("emit", nodes), &checked, |bencher, checked| {

@@ -15,52 +15,33 @@
 //! assert!(files.iter().any(|file| file.path.ends_with("/redis.conf")));
 //! ```
 //!
-//! The items on this page are the whole API. ARCHITECTURE.md describes the modules behind it.
+//! The items on this page are the whole API. ARCHITECTURE.md describes the crates behind it.
 
-// The hidden modules are public only for the binary, `xtask`, the tests, the benchmarks and the fuzz targets.
-#[doc(hidden)]
-pub mod analyze;
-#[doc(hidden)]
-pub mod change;
-#[doc(hidden)]
-pub mod check;
+// Public only for the binary and `xtask`.
 #[doc(hidden)]
 pub mod cli;
-#[doc(hidden)]
-pub mod diagnostic;
-#[doc(hidden)]
-pub mod import;
-#[doc(hidden)]
-pub mod learn;
-#[doc(hidden)]
-pub mod live;
-#[doc(hidden)]
-pub mod model;
-#[doc(hidden)]
-pub mod pipeline;
-#[doc(hidden)]
-pub mod render;
-#[doc(hidden)]
-pub mod report;
-#[doc(hidden)]
-pub mod servers;
-#[doc(hidden)]
-pub mod sizing;
-#[doc(hidden)]
-pub mod spec;
 
-mod apply;
-mod escape;
-mod files;
-mod plan;
-#[cfg(test)]
-mod testing;
+use std::path::Path;
 
+use cachewright_scan::files::AccessPolicy;
+use cachewright_scan::input::Input;
 #[doc(inline)]
-pub use self::{
-    check::Checked,
-    diagnostic::{Diagnostic, Diagnostics, Help, Level, Location, Rule, Sources, Span, Suggestion},
-    model::Model,
-    pipeline::{Compiled, compile_file},
-    render::{Artifact, Layout, RenderError, RenderOptions, render_all},
+pub use {
+    cachewright_diagnostic::{
+        Diagnostic, Diagnostics, Help, Level, Location, Rule, Sources, Span, Suggestion,
+    },
+    cachewright_lint::Compiled,
+    cachewright_model::{Checked, Model},
+    cachewright_render::{Artifact, Layout, RenderError, RenderOptions, render_all},
 };
+
+/// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
+///
+/// It reads only files in the spec's repository. Every problem, including an unreadable file, is in
+/// [`Compiled::diagnostics`]. Their text is not redacted: a message can quote a secret that was written into the spec.
+pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
+    let input = Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
+    let mut compiled = input.compile(cli::clock::today());
+    compiled.check_custom_templates();
+    compiled
+}

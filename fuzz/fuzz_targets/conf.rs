@@ -2,9 +2,9 @@
 
 #![no_main]
 
-use cachewright::check::conf::{ServerMode, validate_conf};
-use cachewright::servers::catalog::{Build, Modules, Release, Target};
-use cachewright::servers::text::conf::ConfDoc;
+use cachewright_lint::conf::{ServerMode, validate_conf};
+use cachewright_servers::catalog::{Build, Modules, Release, Target};
+use cachewright_servers::text::conf::ConfDoc;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let doc = ConfDoc::parse(bytes);

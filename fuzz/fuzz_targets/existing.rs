@@ -5,11 +5,11 @@
 
 #![no_main]
 
-use cachewright::import::Stack;
-use cachewright::pipeline::existing::check_stack;
-use cachewright::pipeline::import::import;
-use cachewright::report::{PrintOptions, human};
-use cachewright::spec::Date;
+use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_model::spec::Date;
+use cachewright_scan::Stack;
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::import::import;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     let files: Vec<_> = text.split("==> ").filter_map(|file| file.split_once(" <==\n")).collect();

@@ -2,11 +2,11 @@
 
 #![no_main]
 
-use cachewright::live::cluster_nodes;
-use cachewright::servers::text::acl::AclFile;
-use cachewright::servers::text::argv::read_sub_options;
-use cachewright::servers::text::env_file::EnvFile;
-use cachewright::servers::text::memcached_conf::MemcachedConfFile;
+use cachewright_live::cluster_nodes;
+use cachewright_servers::text::acl::AclFile;
+use cachewright_servers::text::argv::read_sub_options;
+use cachewright_servers::text::env_file::EnvFile;
+use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     assert_eq!(AclFile::parse(bytes).to_bytes(), bytes);

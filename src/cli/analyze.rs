@@ -5,6 +5,16 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cachewright_analyze::measure::{
+    DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
+};
+use cachewright_analyze::report::{AnalyzeReport, emit};
+use cachewright_analyze::{analyze, sampling};
+use cachewright_diagnostic::Sources;
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
+use cachewright_live::select;
+use cachewright_servers::value::parse_duration;
+
 use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::drift::access;
 use super::exit::Exit;
@@ -12,16 +22,7 @@ use super::output::Output;
 use super::progress::Progress;
 use super::spec::LoadedSpec;
 use super::url::{self, ServerUrl};
-use crate::analyze::{analyze, sampling};
-use crate::diagnostic::Sources;
-use crate::live::select;
-use crate::pipeline::clock::today;
-use crate::pipeline::measure::{
-    DEFAULT_KEYS_PER_SECOND, Endpoint, MeasureOptions, check_configurations, endpoints, measure, scan_all,
-};
-use crate::report::analyze::{AnalyzeReport, emit};
-use crate::report::drift::{HumanOptions, LiveFormat};
-use crate::servers::value::parse_duration;
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]

@@ -4,16 +4,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cachewright_lint::Compiled;
+use cachewright_live::Address;
+use cachewright_scan::files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
+use cachewright_scan::input::Input;
+use cachewright_servers::value::parse_duration;
 use clap::parser::ValueSource;
 use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand};
 
 use super::exit::Exit;
-use crate::files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
-use crate::live::Address;
-use crate::pipeline::Compiled;
-use crate::pipeline::clock::today;
-use crate::pipeline::input::Input;
-use crate::servers::value::parse_duration;
+use crate::cli::clock::today;
 
 /// The spec of every command that is given none.
 pub(super) const DEFAULT_SPEC: &str = "cachewright.toml";

@@ -1,10 +1,12 @@
 //! `cachewright catalog`: look up directives, options, commands and ACL rules.
 
+use cachewright_explain::catalog as pages;
+use cachewright_explain::catalog::{SearchMatch, VersionScope};
+use cachewright_servers::catalog::lookup::CatalogItem;
+use cachewright_servers::catalog::{Engine, Release, VersionRange, lookup, supported_minors};
+
 use super::exit::Exit;
 use super::output::Output;
-use crate::report::catalog::{self as pages, SearchMatch, VersionScope};
-use crate::servers::catalog::lookup::{self, CatalogItem};
-use crate::servers::catalog::{Engine, Release, VersionRange, supported_minors};
 
 const MAX_RELATED_NAMES: usize = 8;
 

@@ -2,22 +2,23 @@
 
 use std::path::PathBuf;
 
+use cachewright_diagnostic::output::ci::{CiFormat, Suite};
+use cachewright_diagnostic::output::json::CheckReport;
+use cachewright_diagnostic::output::{PrintOptions, ci};
+use cachewright_diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
+use cachewright_lint::Compiled;
+use cachewright_lint::fix::{FixOutcome, FixedDiagnostics};
+use cachewright_model::sizing::estimate;
+use cachewright_scan::check::report::Inventory;
+use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
+use cachewright_scan::files::{ConfinedReader, Excludes, is_stdin};
+use cachewright_scan::input::{check_command, save_edits};
+use cachewright_servers::catalog::Release;
+
 use super::args::{ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
-use crate::files::{ConfinedReader, Excludes, is_stdin};
-use crate::pipeline::Compiled;
-use crate::pipeline::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
-use crate::pipeline::clock::today;
-use crate::pipeline::fix::{FixOutcome, FixedDiagnostics};
-use crate::pipeline::input::{check_command, save_edits};
-use crate::report::ci::{self, CiFormat, Suite};
-use crate::report::inventory::Inventory;
-use crate::report::json::CheckReport;
-use crate::report::{self, PrintOptions};
-use crate::servers::catalog::Release;
-use crate::sizing::estimate;
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckArgs {
@@ -147,7 +148,7 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
         CheckFormat::Human => print_servers(run, &reports, &inventory, output),
         CheckFormat::Json => {
             let fixed: Vec<CheckReport<'_>> = fixed.iter().map(fixed_report).collect();
-            output.print(report::json::render_all(&reports, &fixed, &inventory));
+            output.print(inventory.json(&reports, &fixed));
         }
         CheckFormat::Junit => output.print(render_ci(CiFormat::Junit)),
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
@@ -157,7 +158,8 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
     // A keyspace with an error would be missing from the sum.
     if args.memory && !results().any(|compiled| compiled.diagnostics.has_errors()) {
         let models = results().filter_map(|compiled| compiled.model.as_ref());
-        output.print(report::sizing::render(&models.flat_map(estimate).collect::<Vec<_>>()));
+        output
+            .print(cachewright_model::sizing::report::render(&models.flat_map(estimate).collect::<Vec<_>>()));
     }
 }
 
@@ -166,7 +168,11 @@ fn save_fixes(outcome: &FixOutcome, reader: &ConfinedReader, output: &mut Output
     save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
         let options = PrintOptions { color: false, redact: &fixed.secret_spans };
-        output.eprint(report::human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
+        output.eprint(cachewright_diagnostic::output::human::fixed_lines(
+            &fixed.diagnostics,
+            &fixed.sources,
+            &options,
+        ));
     }
     Ok(())
 }
@@ -180,10 +186,11 @@ fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
 }
 
 fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
-    output.print(report::repeats::render_findings(reports, output.stdout_uses_color()));
+    output
+        .print(cachewright_diagnostic::output::repeats::render_findings(reports, output.stdout_uses_color()));
     output.print(inventory.table());
     for path in &run.skipped {
-        output.print(report::human::skipped_line(&path.to_string_lossy()));
+        output.print(cachewright_diagnostic::output::human::skipped_line(&path.to_string_lossy()));
     }
     if !reports.is_empty() || run.skipped.is_empty() {
         output.print(inventory.summary_line(reports));
@@ -194,17 +201,24 @@ fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Invent
 fn print_specs(run: &CheckRun, reports: &[CheckReport<'_>], silenced: usize, output: &mut Output) {
     for ((path, compiled), report) in run.results().zip(reports) {
         let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
-        output.print(report::human::render(report.diagnostics, report.sources, &options));
+        output.print(cachewright_diagnostic::output::human::render(
+            report.diagnostics,
+            report.sources,
+            &options,
+        ));
         if compiled.diagnostics.is_empty() {
             output.print(no_findings_message(&path.to_string_lossy(), compiled));
         }
     }
     for (layer, specs) in &run.specs.layers {
         let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
-        output.print(report::human::checked_as_layer_line(&layer.to_string_lossy(), &specs));
+        output.print(cachewright_diagnostic::output::human::checked_as_layer_line(
+            &layer.to_string_lossy(),
+            &specs,
+        ));
     }
     if reports.len() > 1 {
-        output.print(report::human::total_line(reports));
+        output.print(cachewright_diagnostic::output::human::total_line(reports));
     }
     if silenced > 0 {
         output.print(format!("{} silenced\n", pluralize(silenced, "finding")));
@@ -233,5 +247,5 @@ fn no_findings_message(name: &str, compiled: &Compiled) -> String {
     let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()
         + model.sentinels.iter().map(|sentinel_set| sentinel_set.nodes.len()).sum::<usize>()
         + model.memcached.iter().map(|deployment| deployment.nodes.len()).sum::<usize>();
-    report::human::no_findings_line(name, deployments, nodes)
+    cachewright_diagnostic::output::human::no_findings_line(name, deployments, nodes)
 }

@@ -1,11 +1,12 @@
 //! `cachewright design`.
 
+use cachewright_analyze::design;
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
+use cachewright_servers::value::parse_size;
+
 use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
-use crate::report::design;
-use crate::servers::catalog::{Engine, Release, VersionRange};
-use crate::servers::value::parse_size;
 
 const DEFAULT_RELEASE: Release = Release { engine: Engine::Redis, versions: VersionRange::minor(8, 8) };
 const MAX_ENTRIES: u64 = 1_000_000_000_000;

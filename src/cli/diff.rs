@@ -2,16 +2,17 @@
 
 use std::path::PathBuf;
 
+use cachewright_deploy::diff::report::{DiffFormat, DiffReport};
+use cachewright_deploy::diff::sides::{CompareError, RenderedSpec, StackComparison};
+use cachewright_deploy::diff::{Diff, ImportedSide};
+use cachewright_deploy::{diff, plan};
+use cachewright_scan::input::Input;
+use cachewright_servers::catalog::Release;
+
 use super::args::{DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
-use crate::change::{Diff, ImportedSide, diff};
-use crate::pipeline::clock::today;
-use crate::pipeline::compare::{CompareError, RenderedSpec, StackComparison};
-use crate::pipeline::input::Input;
-use crate::report::diff::{DiffFormat, DiffReport};
-use crate::servers::catalog::Release;
-use crate::{plan, report};
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
@@ -64,7 +65,7 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
     let (error, path) = match sides {
         (Ok(old), Ok(new)) => {
             return Ok(print_diff(
-                &diff(old.as_diff_side(), new.as_diff_side()),
+                &diff::diff(old.as_diff_side(), new.as_diff_side()),
                 &old,
                 &new,
                 &args.changes,
@@ -114,7 +115,7 @@ pub(super) fn print_comparison(
 }
 
 fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output) -> Exit {
-    let text = report::diff::emit(report, args.format, output.stdout_uses_color());
+    let text = cachewright_deploy::diff::report::emit(report, args.format, output.stdout_uses_color());
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),

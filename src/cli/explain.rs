@@ -2,7 +2,6 @@
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::report::explain;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ExplainArgs {
@@ -14,10 +13,10 @@ pub(super) struct ExplainArgs {
 
 pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
     if args.words.is_empty() {
-        output.print(explain::list(output.terminal_width()));
+        output.print(cachewright_explain::pages::list(output.terminal_width()));
         return Exit::Clean;
     }
-    match explain::page(args.words.join(" ").trim()) {
+    match cachewright_explain::pages::page(args.words.join(" ").trim()) {
         Ok(page) => {
             output.print(page);
             Exit::Clean

@@ -3,15 +3,16 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cachewright_analyze::analyze;
+use cachewright_analyze::graph::{GraphFormat, draw};
+use cachewright_analyze::measure::{MeasureOptions, measure};
+
 use super::analyze::selected_endpoints;
 use super::args::{ConnectionArgs, DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::LoadedSpec;
-use crate::analyze::analyze;
-use crate::pipeline::clock::today;
-use crate::pipeline::measure::{MeasureOptions, measure};
-use crate::report::graph::{GraphFormat, draw};
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct GraphArgs {

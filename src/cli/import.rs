@@ -2,23 +2,23 @@
 
 use std::path::PathBuf;
 
+use cachewright_diagnostic::output::table::TextTable;
+use cachewright_diagnostic::pluralize;
+use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
+use cachewright_live::{Address, ConnectOptions, Credentials, TlsClient};
+use cachewright_scan::files::{check_can_create, write_atomic, write_secrets};
+use cachewright_scan::import::live::LiveImport;
+use cachewright_scan::import::{Note, Severity, import, import_caches};
+use cachewright_scan::input::read_stack;
+use cachewright_scan::{Stack, stack_from_account};
+use cachewright_servers::catalog::Release;
+
 use super::args::{FileAccessArgs, TlsArgs};
 use super::drift::access::{password_from_env, read_tls_settings};
 use super::exit::Exit;
 use super::output::Output;
 use super::url::ServerUrl;
-use crate::diagnostic::pluralize;
-use crate::files::{check_can_create, write_atomic, write_secrets};
-use crate::import::{Stack, stack_from_account};
-use crate::live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
-use crate::live::{Address, ConnectOptions, Credentials, TlsClient};
-use crate::pipeline::clock::today;
-use crate::pipeline::import::{Note, Severity, import, import_caches};
-use crate::pipeline::input::read_stack;
-use crate::pipeline::live_import::LiveImport;
-use crate::pipeline::live_keyspaces;
-use crate::report::table::TextTable;
-use crate::servers::catalog::Release;
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
@@ -127,8 +127,11 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
         output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
-    let (keyspaces, failures) =
-        if args.keyspaces { live_keyspaces::propose(&imported.text, servers) } else { <_>::default() };
+    let (keyspaces, failures) = if args.keyspaces {
+        cachewright_analyze::keyspaces::propose(&imported.text, servers)
+    } else {
+        <_>::default()
+    };
     for failure in &failures {
         output.eprint(format!("{failure}\n"));
     }

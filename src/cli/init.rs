@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use cachewright_model::spec::is_name;
+use cachewright_scan::files::{check_can_create, write_atomic};
+
 use super::args::DEFAULT_SPEC;
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_can_create, write_atomic};
-use crate::spec::is_name;
 
 impl TopologyArg {
     fn starter_spec(self) -> &'static str {

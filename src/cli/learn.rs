@@ -2,17 +2,20 @@
 
 use std::path::PathBuf;
 
+use cachewright_diagnostic::pluralize;
+use cachewright_live::learn::{
+    FACTS_FILE_HEADER, elasticache_file, facts_file, learn_from_binary, learn_from_server,
+};
+use cachewright_live::redis::Credentials;
+use cachewright_live::{Address, Protocol};
+use cachewright_scan::engine_defaults;
+use cachewright_scan::files::{check_can_overwrite, read_cli_file, write_atomic};
+use cachewright_servers::catalog::{FactChanges, LearnedFacts};
+
 use super::drift::access::password_from_env;
 use super::exit::Exit;
 use super::output::Output;
 use super::url::ServerUrl;
-use crate::diagnostic::pluralize;
-use crate::files::{check_can_overwrite, read_cli_file, write_atomic};
-use crate::import::engine_defaults;
-use crate::learn::{FACTS_FILE_HEADER, elasticache_file, facts_file, learn_from_binary, learn_from_server};
-use crate::live::redis::Credentials;
-use crate::live::{Address, Protocol};
-use crate::servers::catalog::{FactChanges, LearnedFacts};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LearnArgs {

@@ -3,12 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cachewright_scan::files::{check_can_overwrite, write_atomic};
 use clap::Command;
 use clap_mangen::Man;
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_can_overwrite, write_atomic};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ManArgs {

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use cachewright_scan::files::reject_checkout_symlinks;
 use clap::Parser;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, JsonObject,
@@ -16,12 +17,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::args::{Cli, CliCommand, ConnectionArgs, FileAccessArgs, canonical_path};
-use super::drift;
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::LoadedSpec;
-use super::{analyze, dispatch};
-use crate::files::reject_checkout_symlinks;
+use super::{analyze, dispatch, drift};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct McpArgs {

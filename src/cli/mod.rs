@@ -6,6 +6,7 @@ mod apply;
 mod args;
 mod catalog;
 mod check;
+pub(crate) mod clock;
 mod completions;
 mod credentials;
 mod design;
@@ -35,8 +36,8 @@ use std::process::ExitCode;
 
 use clap::{ColorChoice, FromArgMatches};
 
-use args::{Cli, DEFAULT_SPEC};
-use output::Output;
+use self::args::{Cli, DEFAULT_SPEC};
+use self::output::Output;
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {

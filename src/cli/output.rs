@@ -6,14 +6,13 @@
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
+use cachewright_diagnostic::escape::{has_ci_command, sanitize_output};
+use cachewright_diagnostic::output::{HumanOptions, PrintOptions};
+use cachewright_lint::Compiled;
 use clap::ColorChoice;
 use rustix::fs::{FileType, fstat};
 
 use super::exit::Exit;
-use crate::escape::{has_ci_command, sanitize_output};
-use crate::pipeline::Compiled;
-use crate::report::drift::HumanOptions;
-use crate::report::{self, PrintOptions};
 
 /// Standard output and error of one run.
 #[derive(Debug)]
@@ -131,7 +130,11 @@ impl Output {
     /// Prints the diagnostics of a spec to standard error.
     pub(super) fn print_diagnostics(&mut self, compiled: &Compiled) {
         let options = PrintOptions { color: self.stderr_uses_color(), redact: &compiled.secret_spans() };
-        self.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
+        self.eprint(cachewright_diagnostic::output::human::render(
+            &compiled.diagnostics,
+            &compiled.sources,
+            &options,
+        ));
     }
 
     /// Reports wrong usage, in one line.

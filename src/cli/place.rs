@@ -2,15 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_diagnostic::pluralize;
+use cachewright_model::Model;
+use cachewright_model::placement::report::{PINS_MARKER, json, pins_layer, table};
+use cachewright_scan::files::{check_can_overwrite, write_atomic};
+use cachewright_scan::input::Input;
+
 use super::args::{DEFAULT_SPEC, FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::pluralize;
-use crate::files::{check_can_overwrite, write_atomic};
-use crate::model::Model;
-use crate::pipeline::clock::today;
-use crate::pipeline::input::Input;
-use crate::report::placement::{PINS_MARKER, json, pins_layer, table};
+use crate::cli::clock::today;
 
 const NOT_WRITTEN: &str = "no pins were written: fix the errors first. If an error is about a pin, remove that pin: only \
 nodes without a pin are placed again\n";

@@ -2,17 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_deploy::output::file_changes;
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_lint::{Compiled, template_diagnostics};
+use cachewright_model::{Model, SecretSource};
+use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, render_all, render_file, tree};
+use cachewright_scan::files::LocalSecrets;
+
 use super::args::{DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
-use crate::change::output::file_changes;
-use crate::files::LocalSecrets;
-use crate::model::Model;
-use crate::pipeline::{Compiled, template_diagnostics};
-use crate::render::{
-    Artifact, Layout, RenderError, RenderOptions, SecretSource, render_all, render_file, tree,
-};
-use crate::report::{self, PrintOptions};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct RenderArgs {
@@ -83,7 +82,9 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     let result = match (&args.file, &args.out) {
         (Some(path), _) => render_file(&model, &options, path).and_then(|file| match file {
             Some(file) => Ok(output.print_file(&file.bytes)),
-            None => Ok(output.usage_error(&report::render::unknown_file(path, &all_files()?))),
+            None => {
+                Ok(output.usage_error(&cachewright_deploy::output::report::unknown_file(path, &all_files()?)))
+            }
         }),
         (None, Some(dir)) if args.check => {
             all_files().map(|files| args.exit.adjust(check(dir, &model, &files, output)))
@@ -99,7 +100,7 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
 fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
     match tree::write(dir, model, files) {
         Ok(comparison) => {
-            output.eprint(report::render::summary(dir, &comparison));
+            output.eprint(cachewright_deploy::output::report::summary(dir, &comparison));
             Exit::Clean
         }
         Err(error) => output.usage_error(&error.to_string()),
@@ -112,8 +113,13 @@ fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> 
         Err(error) => return output.usage_error(&error.to_string()),
     };
     let changes = file_changes(&comparison, model);
-    output.print(report::render::pending_changes(dir, &comparison, &changes, output.stdout_uses_color()));
-    output.eprint(report::render::hazard_warnings(dir, &comparison));
+    output.print(cachewright_deploy::output::report::pending_changes(
+        dir,
+        &comparison,
+        &changes,
+        output.stdout_uses_color(),
+    ));
+    output.eprint(cachewright_deploy::output::report::hazard_warnings(dir, &comparison));
     if changes.is_empty() && !comparison.manifest_changed { Exit::Clean } else { Exit::Findings }
 }
 
@@ -122,7 +128,7 @@ pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: 
     let diagnostics = template_diagnostics(errors);
     let secrets = compiled.secret_spans_with(&diagnostics);
     let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
-    output.eprint(report::human::render(&diagnostics, &compiled.sources, &options));
+    output.eprint(cachewright_diagnostic::output::human::render(&diagnostics, &compiled.sources, &options));
     for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
         output.eprint(format!("error: {error}\n"));
     }

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_scan::files::{check_can_overwrite, write_atomic};
+use cachewright_servers::catalog::Catalog;
+
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::files::{check_can_overwrite, write_atomic};
-use crate::report::reference;
-use crate::servers::catalog::Catalog;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct SchemaArgs {
@@ -33,11 +33,11 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
         Ok(learned) => learned.unwrap_or_default(),
         Err(exit) => return exit,
     };
-    let text = reference::schema(&learned);
+    let text = cachewright_explain::schema::schema(&learned);
     let Some(path) = &args.out else {
         return output.print_file(text);
     };
-    let written = check_can_overwrite(path, reference::is_schema)
+    let written = check_can_overwrite(path, cachewright_explain::schema::is_schema)
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     match written {
         Ok(()) => {

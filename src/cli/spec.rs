@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
+use cachewright_deploy::local::LocalFleet;
+use cachewright_lint::Compiled;
+use cachewright_model::{Checked, Model};
+use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_scan::files::LocalSecrets;
+use cachewright_scan::input::Input;
+
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::apply::local::LocalFleet;
-use crate::check::Checked;
-use crate::files::LocalSecrets;
-use crate::model::Model;
-use crate::pipeline::clock::today;
-use crate::pipeline::input::Input;
-use crate::pipeline::{Compiled, local};
-use crate::render::{Artifact, RenderOptions, render_all};
+use crate::cli::clock::today;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Strictness {
@@ -75,8 +75,8 @@ impl LoadedSpec {
 
     pub(super) fn into_local(self, output: &mut Output) -> Result<Self, Exit> {
         let fleet = LocalFleet::new(&self.model.name).map_err(|error| output.usage_error(&error))?;
-        let spec =
-            local::compile(&self.input, &self.model, &fleet).map_err(|error| output.usage_error(&error))?;
+        let spec = cachewright_deploy::local::compile::compile(&self.input, &self.model, &fleet, today())
+            .map_err(|error| output.usage_error(&error))?;
         let mut notes: Vec<_> = spec.notes.iter().collect();
         notes.dedup_by_key(|note| (note.found, note.wanted));
         for note in notes {

@@ -3,6 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cachewright_deploy::change::Risk;
+use cachewright_deploy::local::LocalFleet;
+use cachewright_deploy::plan::Goal;
+use cachewright_diagnostic::pluralize;
+use cachewright_render::local_clients;
 use clap::ValueEnum;
 
 use super::apply::{self, RunArgs};
@@ -10,12 +15,6 @@ use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainF
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::{LoadedSpec, Strictness};
-use crate::apply::local::LocalFleet;
-use crate::change::Risk;
-use crate::diagnostic::pluralize;
-use crate::plan::Goal;
-use crate::render::local_clients;
-use crate::report;
 
 const WAIT: Duration = Duration::from_mins(1);
 
@@ -57,7 +56,7 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
             Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
         }
         let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
-        output.print(report::local::how_to_connect(&spec.model, fleet, path));
+        output.print(cachewright_deploy::local::report::how_to_connect(&spec.model, fleet, path));
     }
     exit
 }

@@ -2,16 +2,17 @@
 
 use std::path::PathBuf;
 
+use cachewright_deploy::diff::Diff;
+use cachewright_deploy::diff::sides::{CompareError, UpgradeRequest};
+use cachewright_scan::files::is_stdin;
+use cachewright_scan::input::{Input, save_edits};
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
+
 use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::diff::{ChangesArgs, print_comparison, print_diff, print_error};
 use super::exit::Exit;
 use super::output::Output;
-use crate::change::Diff;
-use crate::files::is_stdin;
-use crate::pipeline::clock::today;
-use crate::pipeline::compare::{CompareError, UpgradeRequest};
-use crate::pipeline::input::{Input, save_edits};
-use crate::servers::catalog::{Engine, Release, VersionRange};
+use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct UpgradeArgs {

@@ -2,10 +2,11 @@
 
 use std::str::FromStr;
 
+use cachewright_analyze::measure::Endpoint;
+use cachewright_live::{Address, ConnectOptions, Credentials, TlsClient};
+
 use super::args::ConnectionArgs;
 use super::drift::access::{password_from_env, read_tls_settings};
-use crate::live::{Address, ConnectOptions, Credentials, TlsClient};
-use crate::pipeline::measure::Endpoint;
 
 #[derive(Debug, Clone)]
 pub(super) struct ServerUrl {

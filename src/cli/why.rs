@@ -2,14 +2,15 @@
 
 use std::path::PathBuf;
 
+use cachewright_diagnostic::Redaction;
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_explain::why::{WhyReport, node_error, setting_error};
+use cachewright_lint::Compiled;
+use cachewright_model::{AnyNode, Explainer, Model};
+
 use super::args::{FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::Redaction;
-use crate::model::{AnyNode, Explainer, Model};
-use crate::pipeline::Compiled;
-use crate::report::why::{WhyReport, node_error, setting_error};
-use crate::report::{self, PrintOptions};
 
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "cachewright why [OPTIONS] [SPEC] <NODE> [DIRECTIVE]")]
@@ -51,7 +52,11 @@ pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
     }
     // The requested setting may be one of those with an error.
     let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
-    output.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
+    output.eprint(cachewright_diagnostic::output::human::render(
+        &compiled.diagnostics,
+        &compiled.sources,
+        &options,
+    ));
     if compiled.unreadable { Exit::Usage } else { exit.most_severe(Exit::Findings) }
 }
 

@@ -1,8 +1,8 @@
 //! Every example and every starter spec is valid.
 
-use cachewright::pipeline::{Compiled, compile};
-use cachewright::report::{self, PrintOptions};
-use cachewright::spec::Date;
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_lint::{Compiled, compile};
+use cachewright_model::spec::Date;
 
 use crate::support::files::repo_path;
 use crate::support::spec_files::SpecFiles;
@@ -35,7 +35,11 @@ fn every_example_has_no_finding() {
     ] {
         let mut compiled = compiled(path);
         compiled.check_custom_templates();
-        let text = report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default());
+        let text = cachewright_diagnostic::output::human::render(
+            &compiled.diagnostics,
+            &compiled.sources,
+            &PrintOptions::default(),
+        );
         assert!(compiled.diagnostics.is_empty(), "{path}:\n{text}");
         assert!(compiled.checked_model().is_some());
     }

@@ -37,7 +37,7 @@ fn the_schema_can_be_printed_and_updated() {
     let printed = run_in(dir.path(), &["schema"]);
     assert_eq!(
         (printed.code, printed.out.as_str()),
-        (Some(0), cachewright::report::reference::schema(&[]).as_str())
+        (Some(0), cachewright_explain::schema::schema(&[]).as_str())
     );
     let file = dir.path().join("spec.schema.json");
     std::fs::write(&file, printed.out.replace("maxmemory", "maxmemori")).unwrap();

@@ -17,7 +17,6 @@ mod examples;
 mod fix;
 mod generated_cli;
 mod hostile;
-mod layers;
 mod messages;
 mod mutations;
 mod observed_values;
@@ -26,7 +25,12 @@ mod platforms;
 mod rendered_examples;
 mod report;
 mod repository;
+mod rules;
 mod schema;
+
+// Links every crate that declares rules.
+use cachewright as _;
+
 mod secret_leaks;
 mod templates;
 mod templates_docs;

@@ -3,8 +3,9 @@
 
 use std::fmt::Write as _;
 
-use cachewright::diagnostic::{Rule, RuleGroup};
-use cachewright::report::rules::example_output;
+use cachewright_diagnostic::{Rule, RuleGroup};
+use cachewright_explain::rules::example_output;
+use cachewright_lint::example::Example;
 
 #[test]
 fn every_rule_message() {
@@ -13,7 +14,7 @@ fn every_rule_message() {
     for group in RuleGroup::iter().filter(|group| Rule::offline().any(|rule| rule.group == *group)) {
         writeln!(page, "\n================ {} ================\n", group.name()).unwrap();
         for rule in Rule::offline().filter(|rule| rule.group == group) {
-            let text = example_output(&rule.failing_example());
+            let text = example_output(&Example::failing(rule));
             assert!(text.contains(&format!("[{}]", rule.name)), "{}", rule.name);
             writeln!(page, "{text}").unwrap();
             shown += 1;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::servers::catalog::{Build, Directive, Engine, Modules, Target, VersionRange, directive};
-use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{
+use cachewright_servers::catalog::{Build, Directive, Engine, Modules, Target, VersionRange, directive};
+use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::value::{
     FailureStage, FileSettings, StartupError, Value, combine_lines, file_rules, runtime_value,
 };
 

@@ -3,9 +3,10 @@
 
 use std::fmt::Write as _;
 
+use cachewright_render::{Artifact, sha256_hex};
+
 use crate::support::files::repo_path;
 use crate::support::spec_files::SpecFiles;
-use cachewright::render::{Artifact, sha256_hex};
 
 /// The complete files in the snapshots of `examples/shop/production.toml`: directories of nodes, and scripts for whole
 /// deployments.

@@ -1,7 +1,7 @@
 //! Messages as users see them: each snapshot shows the source files and then the messages about them.
 
-use cachewright::diagnostic::{Diagnostic, Diagnostics, Location, Rule, SourceId, Sources, Span, builtin};
-use cachewright::report::{self, PrintOptions, human};
+use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Rule, SourceId, Sources, Span, builtin};
 
 const SHOP: &str = r#"format = 1
 name = "shop"
@@ -303,7 +303,8 @@ fn secrets_are_not_shown() {
             .fix(single_line_secret, "y"),
     );
 
-    let json = report::json::render(&case.diagnostics, &case.sources, &case.options());
+    let json =
+        cachewright_diagnostic::output::json::render(&case.diagnostics, &case.sources, &case.options());
     for part in ["hunter2", "geheim", "first", "second"] {
         assert!(!case.render_human().contains(part), "{part}:\n{}", case.render_human());
         // The label, help and note above contain nothing but the secrets themselves.
@@ -407,7 +408,8 @@ mod json {
     fn every_field_is_documented_and_every_documented_field_is_there() {
         let case = example();
         let doc = include_str!("../../docs/json.md").split("## Other documents").next().unwrap();
-        let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
+        let text =
+            cachewright_diagnostic::output::json::render(&case.diagnostics, &case.sources, &case.options());
         let mut fields = Vec::new();
         collect(&serde_json::from_str(&text).unwrap(), &mut fields);
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -442,7 +444,8 @@ mod json {
     #[test]
     fn no_findings_are_a_document_too() {
         let (case, _) = Case::shop();
-        let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
+        let text =
+            cachewright_diagnostic::output::json::render(&case.diagnostics, &case.sources, &case.options());
         let value: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert_eq!(value["findings"], serde_json::json!([]));
         assert_eq!(value["summary"], serde_json::json!({"errors": 0, "warnings": 0, "silenced": 0}));
@@ -450,8 +453,9 @@ mod json {
 }
 
 mod any_span {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     const SECRET: &str = "s3cr3t-w0rd";
 
@@ -517,7 +521,7 @@ mod any_span {
             prop_assert!(!plain.contains(['\u{1b}', '\u{1}', '\u{2}', '\0', '\r']), "{:?}", plain);
             let excerpts = plain.lines().filter(|line| line.contains("| "));
             prop_assert!(excerpts.map(|line| line.chars().count()).all(|width| width < 260), "{}", plain);
-            let json = report::json::render(&diagnostics, &sources, &options);
+            let json = cachewright_diagnostic::output::json::render(&diagnostics, &sources, &options);
             prop_assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok());
             prop_assert!(!json.contains(SECRET));
         }

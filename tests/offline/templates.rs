@@ -346,20 +346,19 @@ fn nodes_of_a_cluster_know_their_shard() {
 
 #[test]
 fn rendering_one_artifact_matches_a_full_render() {
-    use cachewright::render::{RenderOptions, render_all, render_file};
+    use cachewright_render::{RenderOptions, render_all, render_file};
 
     let spec = format!(
         "{}[artifacts.b]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"sessions/all\"\n\
          [artifacts.c]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"top\"\n",
         with_artifact("node", "etc/a")
     );
-    let compiled =
-        cachewright::pipeline::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
+    let compiled = cachewright_lint::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
     let model = compiled.checked_model().unwrap();
     let all = render_all(&model, &RenderOptions::default()).unwrap();
     let own: Vec<_> = all.iter().filter(|artifact| *artifact.bytes == *b"shop\n").collect();
     assert_eq!(own.len(), 5 + 2);
-    for artifact in all.iter().filter(|artifact| artifact.path != cachewright::render::MANIFEST) {
+    for artifact in all.iter().filter(|artifact| artifact.path != cachewright_render::MANIFEST) {
         let one = render_file(&model, &RenderOptions::default(), &artifact.path).unwrap();
         assert_eq!(one.as_ref(), Some(artifact), "{}", artifact.path);
     }

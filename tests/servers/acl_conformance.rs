@@ -6,12 +6,14 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_model::users::validate_rules;
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::acl;
+use cachewright_servers::text::SyntaxErrorKind;
+use cachewright_servers::text::acl::{AclFile, write_acl_line};
+
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
-use cachewright::model::users::validate_rules;
-use cachewright::servers::catalog::{self, acl};
-use cachewright::servers::text::SyntaxErrorKind;
-use cachewright::servers::text::acl::{AclFile, write_acl_line};
 
 /// For files of up to this many lines, servers send the complete error text.
 const LINES_PER_FILE: usize = 400;

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_model::users::evaluate_rules;
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::acl;
+use cachewright_servers::text::acl::read_rules;
+
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
-use cachewright::model::users::evaluate_rules;
-use cachewright::servers::catalog::{self, acl};
-use cachewright::servers::text::acl::read_rules;
 
 const RULES: &[&str] = &[
     "+@all",

@@ -1,6 +1,6 @@
 //! A server treats its arguments like the lines that we derive from them: it rejects both, or gets the same settings.
 
-use cachewright::import::Stack;
+use cachewright_scan::Stack;
 
 use crate::support::launch::Launch;
 use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};

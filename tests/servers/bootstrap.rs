@@ -5,6 +5,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
 
+use cachewright_diagnostic::{Diagnostics, Span};
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{
+    Checked, Derivation, Model, Origin, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots,
+    Topology, spec,
+};
+use cachewright_render::{InstallPolicy, RenderOptions, render_all};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::Engine;
+use cachewright_servers::value::Value;
+
 use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::launch::Launch;
@@ -13,16 +24,6 @@ use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, Version, in_parallel};
 use crate::support::spec_files::SpecFiles;
-use cachewright::check::Checked;
-use cachewright::diagnostic::{Diagnostics, Span};
-use cachewright::model::{
-    self, Derivation, Model, Origin, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots,
-    Topology,
-};
-use cachewright::render::{InstallPolicy, RenderOptions, render_all};
-use cachewright::servers::catalog::{self, Engine};
-use cachewright::servers::value::Value;
-use cachewright::spec::{self, SecretRef};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
@@ -78,7 +79,7 @@ impl<'s> FleetBuilder<'s> {
             &mut diagnostics,
         );
         let spec = spec::decode(&layers, &mut diagnostics).expect("a spec");
-        let mut model = model::lower(&spec, &layers, &mut diagnostics);
+        let mut model = cachewright_model::lower(&spec, &layers, &mut diagnostics);
         assert_eq!(diagnostics.len(), 0, "{diagnostics:?}");
         let fleet = &mut model.deployments[0];
         for (node, launch) in fleet.nodes.iter_mut().zip(&launches) {

@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
-use crate::support::cli::cachewright;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers};
-use cachewright::learn::{facts_file, learn_from_binary};
-use cachewright::servers::catalog::{
+use cachewright_live::learn::{facts_file, learn_from_binary};
+use cachewright_servers::catalog::{
     Catalog, ConfigGetVisibility, DirectiveFacts, FactChanges, LearnedFacts, NumericRange, ValueKind,
     Version, acl, directive, directives,
 };
 use redis::Value;
+
+use crate::support::cli::cachewright;
+use crate::support::running_server::RunningServer;
+use crate::support::servers::{Engine, Server, Servers};
 
 /// A server with default settings, apart from its address and directory.
 fn start_with_defaults(server: &Server) -> RunningServer {
@@ -33,7 +34,7 @@ fn can_be_learned(kind: ValueKind) -> bool {
 
 impl RemovedFacts {
     /// Removes some settings and commands, and changes the default and runtime support of others.
-    fn new(engine: cachewright::servers::catalog::Engine, version: Version) -> Self {
+    fn new(engine: cachewright_servers::catalog::Engine, version: Version) -> Self {
         let known = directives(engine).iter().filter_map(|directive| directive.at(version));
         let known = known.filter(|facts| {
             can_be_learned(facts.kind)

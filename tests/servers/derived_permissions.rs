@@ -1,13 +1,14 @@
 //! The permissions derived for replication and Sentinel are sufficient on real servers: replicas sync, a sentinel does
 //! a failover, and no server logs a rejected command.
 
+use cachewright_model::users::{replication_rules, sentinel_rules};
+use cachewright_servers::catalog;
+use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+
 use crate::support::fleet::{sentinel_master_field, wait_for_replica};
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
-use cachewright::model::users::{replication_rules, sentinel_rules};
-use cachewright::servers::catalog;
-use cachewright::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
 fn acl_user_line(name: &str, rules: Vec<AclRule>) -> String {
     let password = AclRule::AddPassword(Sensitive(format!("{name}-pw").into_bytes()));

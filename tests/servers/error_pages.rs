@@ -1,6 +1,6 @@
 //! The messages that select a page of `explain` are those of real servers.
 
-use cachewright::servers::errors::{PAGES, fragments};
+use cachewright_servers::errors::{PAGES, fragments};
 
 use crate::support::cli::{cachewright, capture};
 use crate::support::files::repo_path;

@@ -6,6 +6,10 @@ use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
+use cachewright_model::{Deployment, Memcached, Model, SentinelSet, SettingValue, Topology, User};
+use cachewright_servers::catalog;
+use cachewright_servers::text::acl::{AclRule, write_rule};
+
 use crate::support::compare;
 use crate::support::failover::fail_over;
 use crate::support::files::repo_path;
@@ -17,9 +21,6 @@ use crate::support::running_server::RunningServer;
 use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
 use crate::support::spec_files::SpecFiles;
-use cachewright::model::{Deployment, Memcached, Model, SentinelSet, SettingValue, Topology, User};
-use cachewright::servers::catalog;
-use cachewright::servers::text::acl::{AclRule, write_rule};
 
 const EXAMPLES: [&str; 9] = [
     "examples/minimal.toml",

@@ -5,18 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
+use cachewright_lint::example::compile_example;
+use cachewright_model::spec::{Date, SecretRef};
+use cachewright_model::{Secret, SecretSource};
+use cachewright_render::{RenderOptions, render_all, sha256_hex};
+use cachewright_scan::import::import;
+use cachewright_scan::{ConfigKind, Stack};
+use cachewright_servers::text::conf::{ConfDoc, write_directive};
+
 use crate::support::cli::{cachewright, stdout_and_stderr};
 use crate::support::corpus::Corpus;
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use cachewright::import::{ConfigKind, Stack};
-use cachewright::pipeline::example::compile_example;
-use cachewright::pipeline::import::import;
-use cachewright::render::{RenderOptions, Secret, SecretSource, render_all, sha256_hex};
-use cachewright::servers::text::conf::{ConfDoc, write_directive};
-use cachewright::spec::{Date, SecretRef};
 
 const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
 

@@ -6,12 +6,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::support::servers::{Engine as ServerEngine, Server, Servers};
-use cachewright::servers::catalog::memcached::{
+use cachewright_servers::catalog::memcached::{
     MemcachedFeature, MemcachedOption, OptionFacts, OptionSyntax, OptionValue, StatFormat, option, options,
 };
-use cachewright::servers::catalog::{Build, Engine, Modules, Target, VersionRange};
-use cachewright::servers::value::{option_conflicts, validate_option};
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, VersionRange};
+use cachewright_servers::value::{option_conflicts, validate_option};
+
+use crate::support::servers::{Engine as ServerEngine, Server, Servers};
 
 /// Options that depend on the machine, that the harness needs itself, or that are not settings.
 const EXCLUDED: [&str; 14] = [

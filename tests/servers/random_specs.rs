@@ -7,6 +7,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use cachewright_servers::catalog::{Target, VersionRange};
+
 use crate::support::compare::{self, ConfigComparison};
 use crate::support::local_fleet::{LocalFleet, LocalFleetError, with_admin_login};
 use crate::support::passwords::Passwords;
@@ -15,7 +17,6 @@ use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Server, Servers};
 use crate::support::spec_files::SpecFiles;
 use crate::support::tls::Certificates;
-use cachewright::servers::catalog::{Target, VersionRange};
 
 /// Specs per server; more in long runs.
 const CASES: usize = 8;

@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use cachewright_servers::catalog::sentinel::{
+    SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
+};
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
+use cachewright_servers::text::conf::{split_args, write_directive};
+use cachewright_servers::value::{HostnamePolicy, Verdict, check_sentinel_rewrite, validate_sentinel};
+
 use crate::support::probe;
 use crate::support::sampling::is_sampled;
 use crate::support::servers::{Engine as ServerEngine, Server, Servers};
 use crate::support::target::target;
-use cachewright::servers::catalog::sentinel::{
-    SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
-};
-use cachewright::servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
-use cachewright::servers::text::conf::{split_args, write_directive};
-use cachewright::servers::value::{HostnamePolicy, Verdict, check_sentinel_rewrite, validate_sentinel};
 
 /// A script that exists and is executable.
 const SCRIPT: &str = "/bin/sh";

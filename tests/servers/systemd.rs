@@ -6,6 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use cachewright_model::{Checked, Model};
+use cachewright_render::{Artifact, RenderOptions, render_all};
+use tempfile::TempDir;
+
 use crate::support::compare;
 use crate::support::files::write;
 use crate::support::launch::Launch;
@@ -13,10 +17,6 @@ use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::spec_files::{SpecFiles, format_diagnostics};
 use crate::support::tools::{tool, tool_path};
-use cachewright::check::Checked;
-use cachewright::model::Model;
-use cachewright::render::{Artifact, RenderOptions, render_all};
-use tempfile::TempDir;
 
 /// The assignments of a unit.
 struct Unit(Vec<(String, String)>);

@@ -4,14 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use cachewright_deploy::change::Subject;
+use cachewright_deploy::diff;
+use cachewright_deploy::diff::DiffSide;
+use cachewright_model::hidden_directives;
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{MinorVersion, directive, minor};
+
 use crate::support::local_fleet::{LocalFleet, text_setting};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::spec_files::SpecFiles;
-use cachewright::change::{DiffSide, Subject, diff};
-use cachewright::model::hidden_directives;
-use cachewright::servers::catalog::{self, MinorVersion, directive, minor};
 
 /// A server that ran on the files of the same spec, declared for its version.
 struct ServerRun {
@@ -71,7 +75,7 @@ impl ServerRun {
     fn predicted_changes(&self, new: &ServerRun) -> BTreeSet<String> {
         let [old, new] =
             [self, new].map(|run| DiffSide { model: &run.fleet.model, files: &run.fleet.artifacts });
-        let changes = diff(old, new).nodes.into_iter().flat_map(|node| node.changes);
+        let changes = diff::diff(old, new).nodes.into_iter().flat_map(|node| node.changes);
         let names = changes.filter_map(|change| match change.subject {
             Subject::Setting(name) | Subject::Default(name) => Some(name),
             _ => None,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright::model::{ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, listed_config};
-use cachewright::servers::catalog::Version;
-use cachewright::servers::value::Value;
+use cachewright_model::{ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, listed_config};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::value::Value;
 
 use super::passwords::Passwords;
 use super::running_server::RunningServer;

@@ -1,6 +1,6 @@
 //! Takes a rendered Sentinel deployment from its first start through a failover.
 
-use cachewright::spec::SecretRef;
+use cachewright_model::spec::SecretRef;
 
 use super::fleet::{sentinel_master_field, wait_for_replica, wait_for_sentinel};
 use super::local_fleet::{ADMIN, LocalFleet, start_all};

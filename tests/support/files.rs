@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use cachewright::render::Artifact;
+use cachewright_render::Artifact;
 
 use super::spec_files::SpecFiles;
 

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::ops::RangeInclusive;
 
-use cachewright::pipeline::example::compile_example;
+use cachewright_lint::example::compile_example;
 use fastrand::Rng;
 
 use super::running_server::RunningServer;
@@ -162,7 +162,7 @@ impl Workload {
             spec = format!("{spec}topology = {topology}\nbuild.allocator = \"{allocator}\"\n{settings}");
         }
         let compiled = compile_example(&spec, &[]);
-        let sizings = compiled.model.as_ref().map(cachewright::sizing::estimate).unwrap_or_default();
+        let sizings = compiled.model.as_ref().map(cachewright_model::sizing::estimate).unwrap_or_default();
         let sizing = sizings.first().unwrap_or_else(|| panic!("{spec}\n{:?}", compiled.diagnostics));
         sizing.per_server().low - sizing.server.low
     }

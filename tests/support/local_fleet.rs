@@ -5,10 +5,9 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cachewright::check::Checked;
-use cachewright::model::{Deployment, Model, Node, SentinelSet, SettingValue, Tls};
-use cachewright::render::{Artifact, RenderOptions, render_all};
-use cachewright::servers::value::Value;
+use cachewright_model::{Checked, Deployment, Model, Node, SentinelSet, SettingValue, Tls};
+use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_servers::value::Value;
 use tempfile::TempDir;
 
 use super::files::write;

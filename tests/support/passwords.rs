@@ -1,7 +1,7 @@
 //! Values for the secrets of a spec.
 
-use cachewright::render::{Secret, SecretSource};
-use cachewright::spec::SecretRef;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{Secret, SecretSource};
 
 /// Resolves each secret to `secret-of-REFERENCE`, such as `secret-of-env:ADMIN`.
 #[derive(Debug, Clone, Default)]

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::str::FromStr;
 use std::sync::OnceLock;
 
-use cachewright::servers::catalog;
+use cachewright_servers::catalog;
 
 use super::sampling::is_exhaustive;
 

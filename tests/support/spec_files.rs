@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use cachewright::pipeline::{Compiled, compile};
-use cachewright::render::{Artifact, RenderOptions, render_all};
-use cachewright::report::{self, PrintOptions};
-use cachewright::spec::{Date, FileReader};
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_lint::{Compiled, compile};
+use cachewright_model::spec::{Date, FileReader};
+use cachewright_render::{Artifact, RenderOptions, render_all};
 
 /// Early enough that no lint level has expired.
 const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
@@ -59,7 +59,11 @@ impl SpecFiles {
 
 /// The findings in readable form.
 pub(crate) fn format_diagnostics(compiled: &Compiled) -> String {
-    report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
+    cachewright_diagnostic::output::human::render(
+        &compiled.diagnostics,
+        &compiled.sources,
+        &PrintOptions::default(),
+    )
 }
 
 /// Changes the engine and version of every deployment and set of sentinels in a TOML text, or only those of

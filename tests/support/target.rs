@@ -1,6 +1,6 @@
 //! Builds the `Target` (engine, version, build features) of an installed server binary.
 
-use cachewright::servers::catalog::{Build, Modules, Target, VersionRange};
+use cachewright_servers::catalog::{Build, Modules, Target, VersionRange};
 
 use crate::support::probe;
 use crate::support::servers::Server;

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use cachewright::learn::{facts_file, learn_from_binary};
-use cachewright::servers::catalog::{LearnedFacts, Version, acl, directive, minor};
+use cachewright_live::learn::{facts_file, learn_from_binary};
+use cachewright_servers::catalog::{LearnedFacts, Version, acl, directive, minor};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, Value, value};
 
 use crate::{read, write};
@@ -150,7 +150,7 @@ fn add_version(field: &mut Item, version: &str) {
 
 #[cfg(test)]
 mod tests {
-    use cachewright::servers::catalog::{Engine, FactChanges};
+    use cachewright_servers::catalog::{Engine, FactChanges};
     use serde_json::json;
     use similar::{ChangeTag, TextDiff};
 

@@ -3,11 +3,11 @@
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
-use crate::apply::Console;
+use cachewright_deploy::apply::Console;
+use cachewright_deploy::plan::{Step, Unmet};
+use cachewright_diagnostic::pluralize;
+
 use crate::cli::output::Output;
-use crate::diagnostic::pluralize;
-use crate::plan::{Step, Unmet};
-use crate::report;
 
 /// Shorter waits are normal, and not worth a line.
 const REPORT_WAIT_AFTER: Duration = Duration::from_secs(3);
@@ -57,7 +57,7 @@ impl Console for Terminal<'_> {
     fn confirm(&mut self, steps: &[Step]) -> bool {
         self.end_line();
         let title = if self.finished == 0 { "Plan" } else { "\nThe plan has grown" };
-        self.output.print(report::plan::human(title, steps, self.output.human_options()));
+        self.output.print(cachewright_deploy::plan::report::human(title, steps, self.output.human_options()));
         if self.yes || !std::io::stdin().is_terminal() {
             return self.yes;
         }
@@ -77,7 +77,11 @@ impl Console for Terminal<'_> {
 
     fn started(&mut self, step: &Step) {
         self.end_line();
-        self.output.print(format!("{}: {} ...", step.group, report::plan::describe(step)));
+        self.output.print(format!(
+            "{}: {} ...",
+            step.group,
+            cachewright_deploy::plan::report::describe(step)
+        ));
         (self.is_line_open, self.is_in_step) = (true, true);
         self.reported.clear();
     }

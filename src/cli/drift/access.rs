@@ -2,14 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
+use cachewright_model::AnyNode;
+use cachewright_scan::files::{LocalSecrets, read_cli_file, read_unconfined};
+use cachewright_servers::text::acl::Sensitive;
+
 use super::super::args::{ConnectionArgs, TlsArgs, Via};
 use super::super::spec::LoadedSpec;
 use super::via;
-use crate::files::LocalSecrets;
-use crate::files::{read_cli_file, read_unconfined};
-use crate::live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
-use crate::model::AnyNode;
-use crate::servers::text::acl::Sensitive;
 
 /// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
 pub(in crate::cli) fn password_from_env() -> Option<Sensitive<Vec<u8>>> {

@@ -3,16 +3,17 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use cachewright_deploy::drift::baseline::Baseline;
+use cachewright_deploy::drift::report::DriftReport;
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_diagnostic::pluralize;
+use cachewright_model::spec::secrets;
+use cachewright_scan::files::{read_cli_file, write_atomic};
+
 use super::super::exit::Exit;
 use super::super::output::Output;
 use super::DriftArgs;
-use crate::change::Baseline;
-use crate::diagnostic::pluralize;
-use crate::files::{read_cli_file, write_atomic};
-use crate::pipeline::clock::days_from_today;
-use crate::report::drift::DriftReport;
-use crate::report::{self, PrintOptions};
-use crate::spec::secrets;
+use crate::cli::clock::days_from_today;
 
 const DEFAULT_VALIDITY_DAYS: i64 = 90;
 
@@ -58,7 +59,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
                 .flat_map(|(id, source)| secrets::secret_spans_in_layer(id, source))
                 .collect();
             let options = PrintOptions { color: output.stderr_uses_color(), redact: &redact };
-            output.eprint(report::human::render(&diagnostics, &sources, &options));
+            output.eprint(cachewright_diagnostic::output::human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }
     }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use cachewright_diagnostic::closest_match;
+use cachewright_live::{Address, declared_address};
+use cachewright_model::{AnyNode, Model};
+use cachewright_scan::files::read_cli_file;
+
 use super::super::args::{Via, parse_address_pair};
-use crate::diagnostic::closest_match;
-use crate::files::read_cli_file;
-use crate::live::{Address, declared_address};
-use crate::model::{AnyNode, Model};
 
 /// Where an override was written, and its (declared, actual) addresses.
 type AddressOverride = (String, (Address, Address));

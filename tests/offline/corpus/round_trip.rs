@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use cachewright::servers::text::acl::{AclFile, AclLineKind, write_acl_line};
-use cachewright::servers::text::argv::{ArgvItem, OptionSpec, TakesValue, read_argv};
-use cachewright::servers::text::conf::{ConfDoc, ConfLineKind, split_args, write_directive};
-use cachewright::servers::text::env_file::{EnvFile, looks_like_env_file};
-use cachewright::servers::text::memcached_conf::MemcachedConfFile;
+use cachewright_servers::text::acl::{AclFile, AclLineKind, write_acl_line};
+use cachewright_servers::text::argv::{ArgvItem, OptionSpec, TakesValue, read_argv};
+use cachewright_servers::text::conf::{ConfDoc, ConfLineKind, split_args, write_directive};
+use cachewright_servers::text::env_file::{EnvFile, looks_like_env_file};
+use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use serde_json::Value;
 
 use crate::support::corpus::Corpus;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::import::Stack;
-use cachewright::pipeline::existing::check_stack;
-use cachewright::report::{self, PrintOptions};
-use cachewright::spec::Date;
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_model::spec::Date;
+use cachewright_scan::Stack;
+use cachewright_scan::existing::check_stack;
 
 use crate::support::corpus::Corpus;
 
@@ -24,7 +24,8 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
         }
         let secrets = compiled.secret_spans();
         let options = PrintOptions { color: false, redact: &secrets };
-        let text = report::human::render(&compiled.diagnostics, &compiled.sources, &options);
+        let text =
+            cachewright_diagnostic::output::human::render(&compiled.diagnostics, &compiled.sources, &options);
         assert!(!text.contains("corpus-secret"), "{text}");
         eprint!("{text}");
     }

@@ -9,13 +9,13 @@ mod tokens;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use cachewright::diagnostic::{Diagnostic, Span};
-use cachewright::pipeline::Compiled;
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_lint::Compiled;
 
+use self::mutate::{Mutation, mutations};
+use self::specs::Spec;
 use crate::support::random::Random;
 use crate::support::sampling::{is_exhaustive, is_sampled};
-use mutate::{Mutation, mutations};
-use specs::Spec;
 
 /// How often each token is mutated, with different random letters each time; `CACHEWRIGHT_ROUNDS` overrides it.
 const ROUNDS: u64 = 1;

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use cachewright::servers::catalog::{self, Engine};
-use cachewright::spec as language;
+use cachewright_model::spec as language;
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::Engine;
 
 use super::specs::Spec;
 use super::tokens::{HeaderPart, TomlEntry, ValueType, entries, headers, token_offsets};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright::pipeline::{Compiled, compile};
-use cachewright::spec::{Date, FileReader};
+use cachewright_lint::{Compiled, compile};
+use cachewright_model::spec::{Date, FileReader};
 
 pub(crate) const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
 

@@ -1,7 +1,7 @@
 //! Random specs, like those for tests on real servers: if `check` accepts a spec, the schema does too.
 
-use cachewright::pipeline::example::compile_example;
-use cachewright::servers::catalog::{Build, Engine, Modules, Target, supported_minors};
+use cachewright_lint::example::compile_example;
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, supported_minors};
 
 use super::validator::{Schema, layer_as_json};
 use crate::support::random_spec;

@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_diagnostic::Rule;
+use cachewright_lint::example::Example;
+
 use super::validator::{Schema, layer_as_json};
-use cachewright::diagnostic::Rule;
 
 fn is_layer(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
@@ -43,8 +45,8 @@ fn every_layer_satisfies_the_schema() {
 #[test]
 fn every_passing_example_of_a_rule_satisfies_the_schema() {
     let schema = Schema::new();
-    for rule in Rule::offline().filter(|rule| !rule.failing_example().spec.is_empty()) {
-        let example = rule.passing_example();
+    for rule in Rule::offline().filter(|rule| !Example::failing(rule).spec.is_empty()) {
+        let example = Example::passing(rule);
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
         // An example's files can include templates, to which the schema does not apply.
         for (path, text) in texts.filter(|(path, _)| is_layer(Path::new(path))) {

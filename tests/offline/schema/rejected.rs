@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::diagnostic::Level;
-use cachewright::pipeline::Compiled;
+use cachewright_diagnostic::Level;
+use cachewright_lint::Compiled;
 
 use super::validator::{Schema, layer_as_json};
 use crate::mutations::mutate::mutations;

@@ -1,8 +1,8 @@
 //! What the schema suggests and validates in `config` tables.
 
-use cachewright::servers::catalog::memcached::{OptionValue, options};
-use cachewright::servers::catalog::{Engine, SettingOwner, ValueKind, directives};
-use cachewright::servers::value::{SpecValue, to_conf_lines};
+use cachewright_servers::catalog::memcached::{OptionValue, options};
+use cachewright_servers::catalog::{Engine, SettingOwner, ValueKind, directives};
+use cachewright_servers::value::{SpecValue, to_conf_lines};
 use serde_json::json;
 
 use super::validator::Schema;

@@ -11,7 +11,7 @@ pub(crate) struct Schema {
 
 impl Schema {
     pub(crate) fn new() -> Self {
-        let document: Value = serde_json::from_str(&cachewright::report::reference::schema(&[])).unwrap();
+        let document: Value = serde_json::from_str(&cachewright_explain::schema::schema(&[])).unwrap();
         jsonschema::draft7::meta::validate(&document).unwrap();
         Schema { validator: build_validator(&document), document }
     }

@@ -4,10 +4,11 @@ use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use cachewright::diagnostic::Sources;
-use cachewright::render::tree::{compare, write};
-use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, render_all};
-use cachewright::spec::SecretRef;
+use cachewright_diagnostic::Sources;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{Secret, SecretSource};
+use cachewright_render::tree::{compare, write};
+use cachewright_render::{Bytes, RenderOptions, render_all};
 
 use super::specs::CanarySpec;
 use crate::support::canary::{Canary, find_leak};
@@ -29,7 +30,7 @@ fn assert_debug_is_redacted(description: &str, value: &dyn Debug) {
     }
 }
 
-fn compile_text(text: String) -> cachewright::pipeline::Compiled {
+fn compile_text(text: String) -> cachewright_lint::Compiled {
     let path = Path::new("spec.toml");
     SpecFiles::default().with_file(path, text).compile(path)
 }

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use cachewright::servers::catalog::{self, Engine, VersionRange, sentinel};
-use cachewright::spec::Spec;
-use cachewright::spec::shape::{Field, Shape};
+use cachewright_model::spec::Spec;
+use cachewright_model::spec::shape::{Field, Shape};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{Engine, VersionRange, sentinel};
 
 /// The keys from the root to a value, with `*` for user-chosen names.
 pub(crate) type KeyPath = Vec<String>;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cachewright::diagnostic::{Diagnostics, Rule, Sources, builtin};
-use cachewright::pipeline::{self, Compiled};
-use cachewright::report::{PrintOptions, human, json};
-use cachewright::spec::Date;
+use cachewright_diagnostic::output::{PrintOptions, human, json};
+use cachewright_diagnostic::{Diagnostics, Rule, Sources, builtin};
+use cachewright_lint::Compiled;
+use cachewright_model::spec::Date;
 
 use super::specs::CanarySpec;
 use super::tree;
@@ -180,7 +180,7 @@ fn redacted_in_files_that_do_not_parse() {
         assert_no_leak(&compile(&text), form);
         for (key, file) in [("extends", "a.toml"), ("extends", "a.json"), ("facts", "a.toml")] {
             let spec = format!("format = 1\nname = 'x'\n{key} = ['{file}']\n");
-            assert_no_leak(&pipeline::example::compile_example(&spec, &[(file, &text)]), form);
+            assert_no_leak(&cachewright_lint::example::compile_example(&spec, &[(file, &text)]), form);
         }
     }
 }
@@ -338,7 +338,7 @@ fn redacted_in_removed_tables() {
     let text = canary_spec.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
     std::fs::write(canary_spec.spec_path(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
-    let compiled = pipeline::compile(
+    let compiled = cachewright_lint::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
         Date { year: 2026, month: 1, day: 1 },
@@ -472,7 +472,7 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let spec = canary_spec.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
     std::fs::write(canary_spec.spec_path(), spec).unwrap();
-    let mut compiled = pipeline::compile(
+    let mut compiled = cachewright_lint::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
         Date { year: 2026, month: 1, day: 1 },

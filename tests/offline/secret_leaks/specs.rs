@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cachewright::servers::catalog::{self, Engine, Version, VersionRange};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{Engine, Version, VersionRange};
 use tempfile::TempDir;
 
 use super::key_paths::{self, KeyPath};

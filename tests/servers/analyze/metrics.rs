@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use cachewright::live::{self, ConnectOptions, KeySample, NodeState, Reading, Timeouts};
+use cachewright_live::{ConnectOptions, KeySample, NodeState, Reading, Timeouts};
 
 use super::{analyze, cachewright_with_args, run, run_repeatedly, spec_for, under_load, url_arg};
 use crate::support::fleet::{cluster_nodes, join_into_cluster, replicated};
@@ -19,7 +19,7 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
 
 pub(crate) fn take_reading(node: &RunningServer) -> (ConnectOptions, Reading) {
     let server = ConnectOptions::new(&node.socket_addr().to_string().parse().unwrap());
-    let reading = block_on(live::read(&server, Timeouts::default())).unwrap();
+    let reading = block_on(cachewright_live::read(&server, Timeouts::default())).unwrap();
     (server, reading)
 }
 
@@ -80,9 +80,9 @@ fn the_key_sample_is_stable_while_the_keyspace_grows() {
                 panic!()
             };
             let timeouts = Timeouts { reply: 4 * wait::TIMEOUT, ..Timeouts::default() };
-            let first = block_on(live::sample(&server, &state, None, timeouts)).unwrap();
+            let first = block_on(cachewright_live::sample(&server, &state, None, timeouts)).unwrap();
             run_repeatedly(node, 6000, "SET new# x");
-            let second = block_on(live::sample(&server, &state, Some(&first), timeouts)).unwrap();
+            let second = block_on(cachewright_live::sample(&server, &state, Some(&first), timeouts)).unwrap();
             let ids =
                 |sample: &KeySample| sample.keys.iter().map(|key| key.name_hash).collect::<BTreeSet<_>>();
             assert!(ids(&first).difference(&ids(&second)).count() < 20);

@@ -3,10 +3,10 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use cachewright::analyze::{MeasuredNode, analyze};
-use cachewright::diagnostic::Suggestion;
-use cachewright::live::{ConnectionDetails, NodeState};
-use cachewright::spec::Date;
+use cachewright_analyze::{MeasuredNode, analyze};
+use cachewright_diagnostic::Suggestion;
+use cachewright_live::{ConnectionDetails, NodeState};
+use cachewright_model::spec::Date;
 
 use super::metrics::take_reading;
 use super::{

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::servers::catalog::{Target, directive};
-use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{FileSettings, Validation, combine_lines, file_rules};
+use cachewright_servers::catalog::{Target, directive};
+use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::value::{FileSettings, Validation, combine_lines, file_rules};
 
 use crate::support::launch::Launch;
 use crate::support::port::Port;

@@ -1,11 +1,11 @@
 //! The lines to test on one server, with our verdict on each.
 
-use cachewright::servers::catalog::{
+use cachewright_servers::catalog::{
     Directive, DirectiveFacts, DirectiveGroup, Engine, SpecialSyntax, Target, ValueKind, directive,
     directives,
 };
-use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{
+use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::value::{
     FailureStage, UnknownDirectiveOutcome, Validation, unknown_directive_outcome, validate_directive,
 };
 

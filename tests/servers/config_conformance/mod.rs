@@ -2,17 +2,17 @@
 //! server: for values generated from its type and bounds, generic texts, and known edge cases. Servers are then started
 //! with the accepted values, and CONFIG GET must print the same as [`Value::printed`].
 //!
-//! [`Value::printed`]: cachewright::servers::value::Value::printed
+//! [`Value::printed`]: cachewright_servers::value::Value::printed
 
 mod files;
 mod lines;
 mod start;
 mod values;
 
+use self::lines::{LineCase, lines};
 use crate::support::probe::{self, ParseResult};
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::target::target;
-use lines::{LineCase, lines};
 
 /// The maximum number of disagreements to print for each server.
 const MAX_PRINTED: usize = 40;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::servers::catalog::{
+use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, SpecialSyntax, Target, ValueKind,
 };
-use cachewright::servers::value::{Validation, Value, ValueError};
+use cachewright_servers::value::{Validation, Value, ValueError};
 
 use super::lines::LineCase;
 use crate::support::sampling::is_sampled;
@@ -119,7 +119,7 @@ fn start_and_config_get(
 }
 
 fn facts(target: &Target, name: &str) -> &'static DirectiveFacts {
-    cachewright::servers::catalog::directive(target.engine, name).unwrap().at(target.versions.first).unwrap()
+    cachewright_servers::catalog::directive(target.engine, name).unwrap().at(target.versions.first).unwrap()
 }
 
 /// What a server should print for a line, if it can be started with it.

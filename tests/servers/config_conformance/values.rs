@@ -1,6 +1,6 @@
 //! Values to test: generated from the facts about a directive, and generic texts.
 
-use cachewright::servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
+use cachewright_servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
 
 /// Arguments to test for every directive, whatever its kind.
 pub(crate) const GENERIC_VALUES: &[&str] = &[

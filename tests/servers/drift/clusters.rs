@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cachewright::change::Action;
+use cachewright_deploy::change::Action;
 use redis::Value;
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
@@ -34,8 +34,8 @@ fn cluster_node_id(node: &RunningServer) -> String {
 /// The owner of a slot, according to a node.
 fn slot_owner(node: &RunningServer, slot: u16) -> Option<String> {
     let nodes = node.command_text(&["CLUSTER", "NODES"]);
-    let nodes = cachewright::live::cluster_nodes(&nodes).unwrap();
-    let serves = |node: &&cachewright::live::ClusterNode| {
+    let nodes = cachewright_live::cluster_nodes(&nodes).unwrap();
+    let serves = |node: &&cachewright_live::ClusterNode| {
         node.slots.iter().any(|range| range.first <= slot && slot <= range.last)
     };
     nodes.iter().find(serves).map(|node| node.id.clone())

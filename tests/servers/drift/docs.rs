@@ -1,7 +1,7 @@
 //! Checks the commands and permissions in docs/drift.md.
 
-use cachewright::change::{ChangeClass, DriftSource, Subject};
-use cachewright::live::{ErrorKind, Request};
+use cachewright_deploy::change::{ChangeClass, DriftSource, Subject};
+use cachewright_live::{ErrorKind, Request};
 
 use crate::support::port::Port;
 use crate::support::servers::Servers;

@@ -5,8 +5,8 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use cachewright::live::{self, ConnectOptions, Credentials, Error, ServerState, Timeouts};
-use cachewright::servers::text::acl::Sensitive;
+use cachewright_live::{ConnectOptions, Credentials, Error, ServerState, Timeouts};
+use cachewright_servers::text::acl::Sensitive;
 
 use super::fixture::{DriftOptions, differences, render, version_and_build};
 use crate::support::port::Port;
@@ -27,7 +27,7 @@ fn connect_options_for_port(port: u16) -> ConnectOptions {
 
 fn observe(server: &ConnectOptions, timeouts: Timeouts) -> Result<ServerState, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(live::observe_server(server, &[], false, timeouts))
+    runtime.block_on(cachewright_live::observe_server(server, &[], false, timeouts))
 }
 
 fn observe_error(port: u16) -> Error {
@@ -190,7 +190,7 @@ fn timeouts_run_in_parallel() {
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [redis.dead]\nversion = \"7.0\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = 7000\n"
     ));
-    let to: live::Address = format!("127.0.0.1:{silent}").parse().unwrap();
+    let to: cachewright_live::Address = format!("127.0.0.1:{silent}").parse().unwrap();
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
     let started = Instant::now();
     let reported =

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright::change::{self, Change, DriftContext, HostFileReader};
-use cachewright::live::{self, Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
-use cachewright::model::AnyNode;
-use cachewright::servers::text::acl::Sensitive;
-
+use cachewright_deploy::change;
+use cachewright_deploy::change::{Change, DriftContext, HostFileReader};
+use cachewright_live::{Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
+use cachewright_model::AnyNode;
+use cachewright_servers::text::acl::Sensitive;
 use time::OffsetDateTime;
 
 use super::fixes;
@@ -82,7 +82,7 @@ pub(crate) fn drift_with_host_files(
         concurrency: 16,
     };
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(&fleet.model).collect();
-    let observed = live::observe(&fleet.model, &nodes, &access, || ());
+    let observed = cachewright_live::observe(&fleet.model, &nodes, &access, || ());
     let context = DriftContext {
         secrets: &secrets,
         host_files: copies,

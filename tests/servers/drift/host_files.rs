@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::change::{Change, ChangeClass, DriftSource, Subject};
-use cachewright::model::NodeId;
+use cachewright_deploy::change::{Change, ChangeClass, DriftSource, Subject};
+use cachewright_model::NodeId;
 
 use super::fixture::{DriftOptions, drift_with_host_files, render, version_and_build};
 use crate::support::files::sha256;

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use cachewright::servers::catalog::memcached::{StatFormat, options};
+use cachewright_servers::catalog::memcached::{StatFormat, options};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render};
@@ -165,7 +165,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
         let instance = server.launch().only_args(lines).listening_at(socket_addr).start();
         let reported = differences(&fleet, &DriftOptions::default());
-        let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
+        let old = server.catalog_version() < cachewright_live::memcached::SETTINGS_SAFE_SINCE;
         if old {
             assert!(
                 reported.len() == 1 && reported[0].contains("--without-napi-ids"),

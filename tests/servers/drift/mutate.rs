@@ -1,7 +1,7 @@
 //! Other values for a setting, generated from the facts in the catalog. The server decides which of them it
 //! accepts.
 
-use cachewright::servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
+use cachewright_servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
 
 /// Values for string directives that need a specific format.
 const STRING_VALUES: &[(&str, &[&str])] = &[

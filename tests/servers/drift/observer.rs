@@ -1,7 +1,7 @@
 //! The observer: its permissions are sufficient for drift, and each of them is needed.
 
-use cachewright::servers::catalog::sentinel::behaviour;
-use cachewright::servers::text::acl::write_rule;
+use cachewright_servers::catalog::sentinel::behaviour;
+use cachewright_servers::text::acl::write_rule;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
@@ -16,7 +16,7 @@ use crate::support::wait;
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
 /// The observer's ACL rules that grant a command, such as `+info`.
-fn observer_permissions(users: &[cachewright::model::User]) -> Vec<String> {
+fn observer_permissions(users: &[cachewright_model::User]) -> Vec<String> {
     let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
     let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
     let rules = rules.map(|rule| String::from_utf8_lossy(&rule).into_owned());

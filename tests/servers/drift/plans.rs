@@ -4,13 +4,14 @@
 
 use std::sync::Arc;
 
-use cachewright::change::{Action, Change, DiffSide, Subject, diff};
-use cachewright::check::Checked;
-use cachewright::diagnostic::Diagnostics;
-use cachewright::model::{Model, Origin, Setting, SettingValue};
-use cachewright::render::{Artifact, RenderOptions, render_all};
-use cachewright::servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
-use cachewright::servers::value::parse_config_get;
+use cachewright_deploy::change::{Action, Change, Subject};
+use cachewright_deploy::diff;
+use cachewright_deploy::diff::DiffSide;
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::{Checked, Model, Origin, Setting, SettingValue};
+use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
+use cachewright_servers::value::parse_config_get;
 
 use super::fixture::{DriftOptions, differences, render, standalone_spec};
 use super::mutate::candidates;
@@ -52,7 +53,7 @@ impl Spec {
     /// The changes from this spec to `new`, except those to rendered files and stored data.
     fn changes_to(&self, new: &Spec) -> Vec<Change> {
         let [old, new] = [self, new].map(|spec| DiffSide { model: &spec.model, files: &spec.files });
-        let nodes = diff(old, new).nodes.into_iter();
+        let nodes = diff::diff(old, new).nodes.into_iter();
         let changes = nodes.flat_map(|node| node.changes);
         changes
             .filter(|change| !matches!(change.subject, Subject::File(_) | Subject::Files | Subject::Data))

@@ -1,6 +1,6 @@
 //! A primary and its replicas: `drift` checks the current roles, which may differ from the spec's initial ones.
 
-use cachewright::change::{Action, ChangeClass};
+use cachewright_deploy::change::{Action, ChangeClass};
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_replica;

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-use cachewright::live::Request;
+use cachewright_live::Request;
 
 use super::fixture::{DriftOptions, drift, render, version_and_build};
 use super::{memcached, sentinels};

@@ -1,7 +1,7 @@
 //! Drift of a sentinel set that monitors a primary and its replicas.
 
-use cachewright::servers::catalog::Version;
-use cachewright::servers::catalog::sentinel::{SentinelScope, directives};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::catalog::sentinel::{SentinelScope, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
@@ -20,7 +20,7 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
     let version_keys = version_and_build(server);
     // `sentinel-pass` was added in 6.2.
     let passwords = if server.catalog_version()
-        >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first
+        >= "6.2".parse::<cachewright_servers::catalog::VersionRange>().unwrap().first
     {
         "requirepass = { env = \"WATCH\" }\nsentinel-pass = { env = \"WATCH\" }\n"
     } else {

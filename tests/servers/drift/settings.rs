@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::change::Subject;
-use cachewright::servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
+use cachewright_deploy::change::Subject;
+use cachewright_servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use super::mutate::candidates;
 use crate::support::local_fleet::LocalFleet;
-
 use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
@@ -165,7 +164,7 @@ fn config_get(connection: &mut redis::Connection, name: &str) -> Option<String> 
 /// Values other than the current one.
 fn other_values(
     directive: &Directive,
-    facts: &cachewright::servers::catalog::DirectiveFacts,
+    facts: &cachewright_servers::catalog::DirectiveFacts,
     current: &str,
 ) -> Vec<String> {
     if directive.name == "port" {

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cachewright::live::TlsSettings;
+use cachewright_live::TlsSettings;
 
 use super::fixture::{DriftOptions, differences, drift_with_host_files, render, version_and_build};
-
 use crate::support::port::Port;
 use crate::support::servers::Servers;
 use crate::support::tls::Certificates;

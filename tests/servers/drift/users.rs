@@ -41,7 +41,7 @@ fn every_changed_user_is_reported_alone() {
         };
         assert_eq!(differences(&fleet, &options), [""; 0], "{server}, fresh");
         let supports_channels = server.catalog_version()
-            >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
+            >= "6.2".parse::<cachewright_servers::catalog::VersionRange>().unwrap().first;
         // The last field is whether it can be reverted without affecting clients. Otherwise, they must be checked
         // first.
         let mut changes: Vec<(&str, &[&str], &str, bool)> = vec![

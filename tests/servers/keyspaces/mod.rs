@@ -6,6 +6,9 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
+use cachewright_lint::example::compile_example;
+use cachewright_render::{RenderOptions, render_file};
+
 use crate::support::cli::{BINARY, cachewright};
 use crate::support::files::repo_path;
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
@@ -17,8 +20,6 @@ use crate::support::servers::{Engine, Servers};
 use crate::support::spec_files::{SpecFiles, format_diagnostics};
 use crate::support::tls::Certificates;
 use crate::support::tools::{python, run_successfully, tool_path};
-use cachewright::pipeline::example::compile_example;
-use cachewright::render::{RenderOptions, render_file};
 
 const PASSWORD: &str = "correct-horse";
 const BASE_SPEC: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\

@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-use cachewright::pipeline::example::compile_example;
-use cachewright::render::{RenderOptions, render_all};
+use cachewright_lint::example::compile_example;
+use cachewright_render::{RenderOptions, render_all};
 
 use crate::support::files::repo_path;
 use crate::support::port::Port;

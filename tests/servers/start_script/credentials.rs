@@ -10,12 +10,11 @@ use std::process::Command;
 
 use super::script::{StartScript, shells};
 use super::testbed::write;
-use crate::support::NOBODY;
 use crate::support::files::{set_mode, sha256};
-use crate::support::is_root;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tools::tool;
+use crate::support::{NOBODY, is_root};
 
 /// How the user gets access to files of root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

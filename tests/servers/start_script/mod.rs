@@ -21,10 +21,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
+use self::fleet::Fleet;
+use self::sequences::Batch;
+use self::testbed::Testbed;
 use crate::support::servers::{Server, Servers};
-use fleet::Fleet;
-use sequences::Batch;
-use testbed::Testbed;
 
 /// The results of the tested sequences.
 #[derive(Default)]

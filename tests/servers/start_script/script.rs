@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::OnceLock;
 
-use cachewright::servers::text::conf::ConfDoc;
+use cachewright_servers::text::conf::ConfDoc;
 use tempfile::TempDir;
 
 use super::testbed::{render, write};

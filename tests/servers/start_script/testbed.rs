@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::render::Artifact;
+use cachewright_render::Artifact;
 
 pub(crate) use crate::support::files::{render, write};
 use crate::support::port::Port;

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cachewright::model::{Deployment, Node};
+use cachewright_model::{Deployment, Node};
 
 use super::compare_all;
 use super::specs::TlsSpec;
@@ -118,8 +118,8 @@ fn keys_can_have_a_password() {
     }
 }
 
-fn key_password() -> cachewright::spec::SecretRef {
-    cachewright::spec::SecretRef::Env("KEY".to_owned())
+fn key_password() -> cachewright_model::spec::SecretRef {
+    cachewright_model::spec::SecretRef::Env("KEY".to_owned())
 }
 
 /// Starts the only node of a deployment, and compares it with the model.

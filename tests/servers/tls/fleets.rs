@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cachewright::spec::SecretRef;
+use cachewright_model::spec::SecretRef;
 
 use super::specs::TlsSpec;
 use super::{compare_all, three_servers_with_tls};

@@ -7,11 +7,12 @@ mod specs;
 
 use std::collections::BTreeSet;
 
+use cachewright_model::Deployment;
+
 use crate::support::compare;
 use crate::support::local_fleet::LocalFleet;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use cachewright::model::Deployment;
 
 /// The oldest and the newest Redis and the newest Valkey with TLS: they differ most.
 fn three_servers_with_tls() -> Vec<&'static Server> {

@@ -5,7 +5,7 @@ mod values;
 
 use std::fmt::Write as _;
 
-use cachewright::servers::catalog::{Directive, Target, directives};
+use cachewright_servers::catalog::{Directive, Target, directives};
 
 use self::tls::tables;
 use self::values::{line, quoted};

@@ -1,6 +1,6 @@
 //! Random TLS tables.
 
-use cachewright::servers::catalog::{Engine, Target, Version};
+use cachewright_servers::catalog::{Engine, Target, Version};
 
 use crate::support::random::Random;
 use crate::support::tls::Certificates;

@@ -1,6 +1,6 @@
 //! Valid values of a directive, generated only from the facts in the catalog, in the syntax of specs.
 
-use cachewright::servers::catalog::{
+use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, EnumWord, MissingFeatureBehavior, NumericRange,
     SettingOwner, SpecialSyntax, Target, ValueKind,
 };

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use anyhow::Result;
-use cachewright::diagnostic::Rule;
-use cachewright::servers::errors::PAGES;
+use cachewright_diagnostic::Rule;
+use cachewright_servers::errors::PAGES;
 
 use super::GeneratedFile;
 use crate::read;

@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use cachewright::spec::shape::{
+use cachewright_model::spec::shape::{
     Field, Keywords, Presence, Record, Scalar, ScalarSyntax, Shape, join_doc_lines,
 };
-use cachewright::spec::{EXTENDS, Spec, UNSET};
+use cachewright_model::spec::{EXTENDS, Spec, UNSET};
 
 pub(super) fn markdown() -> String {
     let mut page = String::new();

@@ -36,7 +36,7 @@ impl GeneratedFile {
 
 pub(crate) fn run(check: bool) -> Result<()> {
     let mut files = vec![
-        GeneratedFile::new("schemas/spec.schema.json", cachewright::report::reference::schema(&[])),
+        GeneratedFile::new("schemas/spec.schema.json", cachewright_explain::schema::schema(&[])),
         GeneratedFile::below_marker("docs/language.md", &language::markdown())?,
         GeneratedFile::below_marker("docs/templates.md", &templates::markdown())?,
     ];

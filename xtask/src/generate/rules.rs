@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
-use cachewright::diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
-use cachewright::report::rules::{example_output, level_label};
+use cachewright_diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
+use cachewright_explain::rules::{example_output, level_label};
+use cachewright_lint::example::Example;
 
 use super::GeneratedFile;
 use crate::repo_path;
@@ -54,7 +55,7 @@ fn page(rule: &Rule) -> Result<String> {
     let (before, rest) =
         body.rsplit_once("```text\n").context("no `text` code block for the example's output")?;
     let (_, after) = rest.split_once("```\n").context("unclosed code block")?;
-    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", example_output(&rule.failing_example())))
+    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", example_output(&Example::failing(rule))))
 }
 
 fn describe_level(rule: &Rule) -> String {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use cachewright::render::{FILTERS, RECORDS, RecordDoc};
+use cachewright_render::{FILTERS, RECORDS, RecordDoc};
 
 /// The reference of filters and data, as Markdown.
 pub(super) fn markdown() -> String {

@@ -1,9 +1,10 @@
 //! Verifies the ACL facts by applying each rule to a test user.
 
-use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::ClientError;
-use cachewright::live::redis::RedisClient;
-use cachewright::servers::catalog::acl::{self, AclArg, SanitizePrinted, SubcommandRules};
+use cachewright_live::ClientError;
+use cachewright_live::learn::{Aspect, CatalogComparison};
+use cachewright_live::redis::RedisClient;
+use cachewright_servers::catalog::acl;
+use cachewright_servers::catalog::acl::{AclArg, SanitizePrinted, SubcommandRules};
 
 const TEST_USER: &str = "x";
 

@@ -1,11 +1,10 @@
 //! Verifies memcached's options: their rows in `stats settings`, their defaults and their runtime commands.
 
-use cachewright::learn::TempServer;
-use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::ClientError;
-use cachewright::live::memcached::MemcachedClient;
-use cachewright::servers::catalog::memcached::{StatFormat, options};
-use cachewright::servers::value::option_value_to_stat;
+use cachewright_live::ClientError;
+use cachewright_live::learn::{Aspect, CatalogComparison, TempServer};
+use cachewright_live::memcached::MemcachedClient;
+use cachewright_servers::catalog::memcached::{StatFormat, options};
+use cachewright_servers::value::option_value_to_stat;
 
 /// Runtime commands that do not take exactly one number.
 const NON_NUMERIC_COMMANDS: [&str; 5] =

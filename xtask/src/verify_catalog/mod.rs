@@ -9,8 +9,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use cachewright::learn::{CatalogComparison, TempServer, learn_from_binary};
-use cachewright::live::Protocol;
+use cachewright_live::Protocol;
+use cachewright_live::learn::{CatalogComparison, TempServer, learn_from_binary};
 
 pub(crate) fn run(binary: &Path) -> Result<()> {
     let report = compare(binary).with_context(|| binary.display().to_string())?;
@@ -39,7 +39,7 @@ fn compare(binary: &Path) -> Result<CatalogComparison> {
 #[cfg(test)]
 mod tests {
 
-    use cachewright::learn::Aspect;
+    use cachewright_live::learn::Aspect;
 
     use super::*;
 

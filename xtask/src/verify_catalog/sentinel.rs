@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::ClientError;
-use cachewright::live::redis::RedisClient;
-use cachewright::servers::catalog::sentinel::{
+use cachewright_live::ClientError;
+use cachewright_live::learn::{Aspect, CatalogComparison};
+use cachewright_live::redis::RedisClient;
+use cachewright_servers::catalog::sentinel::{
     SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directives,
 };
 
@@ -63,7 +63,7 @@ pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -
         }
     }
     // The remaining rows must be redis.conf directives, such as `loglevel`.
-    for name in rows.keys().filter(|name| cachewright::servers::catalog::directive(engine, name).is_none()) {
+    for name in rows.keys().filter(|name| cachewright_servers::catalog::directive(engine, name).is_none()) {
         compare(name, existence_label(false), existence_label(true));
     }
     Ok(())

@@ -1,0 +1,164 @@
+//! Draws the topology. This file computes the layout; the templates in `templates/graph/` produce the output.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::output::table::{truncate, truncate_middle};
+use cachewright_live::cluster_nodes;
+use cachewright_model::{AnyNode, HostId, Model, Slots};
+use cachewright_render::environment;
+use minijinja::value::Serde;
+use serde::Serialize;
+
+use crate::report::priority_label;
+use crate::{Analysis, LiveRole, NodeAnalysis};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum GraphFormat {
+    /// For a `mermaid` code block on GitHub or GitLab
+    Mermaid,
+    /// One file for light and dark pages
+    Svg,
+}
+
+/// A grid with a column for each host. Each deployment or shard takes one or more rows.
+#[derive(Serialize)]
+struct Graph<'m> {
+    name: &'m str,
+    zones: Vec<GraphZone<'m>>,
+    nodes: Vec<GraphNode>,
+    columns: usize,
+    rows: usize,
+}
+
+#[derive(Serialize)]
+struct GraphZone<'m> {
+    name: Option<&'m str>,
+    hosts: Vec<GraphHost<'m>>,
+}
+
+#[derive(Serialize)]
+struct GraphHost<'m> {
+    name: &'m str,
+    address: &'m str,
+    column: usize,
+}
+
+#[derive(Default, Serialize)]
+struct GraphNode {
+    deployment: String,
+    shard: Option<u16>,
+    port: u16,
+    role: LiveRole,
+    /// The hash slots of a cluster primary, or the deployments that a sentinel monitors.
+    detail: String,
+    /// `healthy`, `warning`, `critical`, or empty if it was not queried.
+    health: &'static str,
+    /// The name of its worst problem.
+    problem: &'static str,
+    /// For a replica, the index of its primary. For a sentinel, `watches` has the indexes of the primaries it monitors.
+    follows: Option<usize>,
+    watches: Vec<usize>,
+    column: usize,
+    row: usize,
+}
+
+/// Draws a model. `live` has the results for all its nodes, or is empty.
+pub fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) -> String {
+    let template = match format {
+        GraphFormat::Mermaid => include_str!("../../../templates/graph/mermaid.j2"),
+        GraphFormat::Svg => include_str!("../../../templates/graph/svg.j2"),
+    };
+    let drawn = environment().and_then(|mut environment| {
+        environment.add_filter("fit", truncate);
+        environment.add_filter("fit_name", truncate_middle);
+        environment.add_filter("xml", cachewright_diagnostic::escape::xml);
+        environment.add_filter("mermaid", cachewright_diagnostic::escape::mermaid);
+        environment.render_str(template, Serde(graph(model, live)))
+    });
+    // Only built-in templates are used, and tests render them.
+    drawn.unwrap_or_else(|error| error.to_string())
+}
+
+fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
+    let all: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
+    let mut hosts: Vec<HostId> = all.iter().map(AnyNode::host).collect();
+    hosts.sort_by_key(|id| (model.host(*id).zone(), *id));
+    hosts.dedup();
+    let column = |id: HostId| hosts.iter().position(|other| *other == id).unwrap_or(0);
+    let mut nodes: Vec<GraphNode> = all
+        .iter()
+        .enumerate()
+        .map(|(index, node)| GraphNode { column: column(node.host()), ..node_from_spec(index, node) })
+        .collect();
+    let live: Vec<&NodeAnalysis<'_>> = live.iter().flat_map(|deployment| &deployment.nodes).collect();
+    for (node, analysis) in nodes.iter_mut().zip(&live) {
+        apply_live_state(node, analysis, &live);
+    }
+    for (index, node) in all.iter().enumerate() {
+        let AnyNode::Sentinel(set, _) = node else { continue };
+        let names: Vec<&str> =
+            model.monitored_deployments(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
+        let is_monitored =
+            |node: &GraphNode| node.role == LiveRole::Primary && names.contains(&node.deployment.as_str());
+        nodes[index].watches = (0..nodes.len()).filter(|other| is_monitored(&nodes[*other])).collect();
+        nodes[index].detail = format!("watches {}", names.join(", "));
+    }
+    let mut rows = 0;
+    for group in nodes.chunk_by_mut(|a, b| (&a.deployment, a.shard) == (&b.deployment, b.shard)) {
+        let (first, mut next) = (rows, BTreeMap::new());
+        for node in group {
+            node.row = *next.entry(node.column).and_modify(|row| *row += 1).or_insert(first);
+            rows = rows.max(node.row + 1);
+        }
+    }
+    let host = |id: &HostId| GraphHost {
+        name: &model.host(*id).name,
+        address: &model.host(*id).address,
+        column: column(*id),
+    };
+    let zone =
+        |ids: &[HostId]| GraphZone { name: model.host(ids[0]).zone(), hosts: ids.iter().map(host).collect() };
+    let zones = hosts.chunk_by(|a, b| model.host(*a).zone() == model.host(*b).zone()).map(zone).collect();
+    Graph { name: &model.name, zones, nodes, columns: hosts.len(), rows }
+}
+
+/// The node with this index, as the spec has it.
+fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
+    let base = GraphNode { deployment: node.group_dir(), port: node.node().port, ..GraphNode::default() };
+    let deployment = match node {
+        AnyNode::Server(deployment, _) => deployment,
+        AnyNode::Sentinel(..) => return GraphNode { role: LiveRole::Sentinel, ..base },
+        AnyNode::Memcached(..) => return GraphNode { role: LiveRole::Memcached, ..base },
+    };
+    let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
+    let (primary, shard) = deployment.topology.primary_and_shard(position);
+    GraphNode {
+        role: if primary == position { LiveRole::Primary } else { LiveRole::Replica },
+        follows: (primary != position).then(|| index - position + primary),
+        shard: shard.map(|shard| shard.id.0),
+        detail: shard
+            .filter(|_| primary == position)
+            .map(|shard| format!("slots {}", shard.slots))
+            .unwrap_or_default(),
+        ..base
+    }
+}
+
+/// Overrides the declared role and slots with the live ones, and sets the health.
+fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
+    node.role = analysis.node.role();
+    node.follows = all.iter().position(|other| analysis.node.replicates_from(other.node));
+    (node.health, node.problem) = match (analysis.worst_problem(), analysis.node.error()) {
+        (Some(problem), _) => (priority_label(problem.rule, problem.level), problem.rule.name),
+        (None, Some(error)) => {
+            (if analysis.node.is_down() { "critical" } else { "warning" }, error.kind().name())
+        }
+        (None, None) if analysis.node.is_fully_checked() => ("healthy", ""),
+        (None, None) => ("warning", "not fully checked"),
+    };
+    let cluster =
+        analysis.node.server().and_then(|state| cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?));
+    let myself =
+        cluster.into_iter().flatten().find(|other| other.has_flag("myself") && !other.slots.is_empty());
+    node.detail = myself.map(|myself| format!("slots {}", Slots(myself.slots))).unwrap_or_default();
+}

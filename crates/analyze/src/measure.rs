@@ -1,0 +1,292 @@
+//! Collects the data for `analyze`: two readings of each server, and key samples in between.
+
+use std::num::NonZeroU32;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use cachewright_diagnostic::{Diagnostic, Level};
+use cachewright_live::{
+    ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource, Reading,
+    SampledKey, ServerState, Timeouts, run_concurrently,
+};
+use cachewright_model::spec::Date;
+use cachewright_model::{AnyNode, Keyspace, Model};
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::{Stack, server_from_state};
+
+use crate::{KeyCounter, LiveRole, MeasuredNode, sampling};
+
+/// About a fifth of the rate of an unlimited scan over loopback.
+pub const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
+const TICK: Duration = Duration::from_secs(1);
+
+/// A server to measure.
+pub struct Endpoint<'m> {
+    pub group: String,
+    pub name: String,
+    pub spec_node: Option<AnyNode<'m>>,
+    pub keyspaces: Vec<&'m Keyspace>,
+    pub connection_details: ConnectionDetails,
+    pub connect_options: Result<ConnectOptions, Error>,
+}
+
+impl Endpoint<'_> {
+    /// `user` is the one that the command line names, also if there is no password for it.
+    pub fn without_spec(group: String, server: ConnectOptions, user: Option<String>) -> Self {
+        Endpoint {
+            group,
+            name: server.address.to_string(),
+            spec_node: None,
+            keyspaces: Vec::new(),
+            connection_details: ConnectionDetails {
+                address: server.address.clone(),
+                address_override: None,
+                login: Some(LoginSource { user, password: PasswordSource::Override }),
+                tls_cli_args: Vec::new(),
+            },
+            connect_options: Ok(server),
+        }
+    }
+}
+
+pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAccess<'_>) -> Vec<Endpoint<'m>> {
+    let endpoints =
+        nodes.iter().zip(cachewright_live::connect_options(model, nodes, access)).map(|(node, server)| {
+            Endpoint {
+                group: node.group_dir(),
+                name: node.id().to_string(),
+                spec_node: Some(*node),
+                keyspaces: if let AnyNode::Server(deployment, _) = node {
+                    model.keyspaces_in(&deployment.name).collect()
+                } else {
+                    Vec::new()
+                },
+                connection_details: ConnectionDetails::new(model, node, access),
+                connect_options: server,
+            }
+        });
+    endpoints.collect()
+}
+
+#[derive(Clone, Copy)]
+pub struct MeasureOptions {
+    pub duration: Duration,
+    pub sample_keys: bool,
+    pub hot_keys: bool,
+    pub timeouts: Timeouts,
+    pub concurrency: usize,
+}
+
+/// Blocks for `options.duration`, and calls `on_tick` about once per second.
+pub fn measure<'m>(
+    endpoints: &[Endpoint<'m>],
+    options: MeasureOptions,
+    on_tick: impl Fn(),
+) -> Vec<MeasuredNode<'m>> {
+    let timeouts = options.timeouts;
+    let first = run_concurrently(endpoints.iter(), options.concurrency, async |endpoint| {
+        cachewright_live::read(&endpoint.connect_options.clone()?, timeouts).await
+    });
+    let nodes = endpoints.iter().zip(first.into_iter().map(reading_or_unknown)).map(|(endpoint, first)| {
+        MeasuredNode {
+            group_name: endpoint.group.clone(),
+            name: endpoint.name.clone(),
+            spec_node: endpoint.spec_node,
+            connection: endpoint.connection_details.clone(),
+            last_reading: first.clone(),
+            first_reading: first,
+            now: time::OffsetDateTime::now_utc(),
+            samples: Ok(Vec::new()),
+            keyspaces: endpoint.keyspaces.clone(),
+            key_usage: None,
+            has_failed_scan: false,
+            config_findings: Vec::new(),
+            hot_keys: Ok(Vec::new()),
+        }
+    });
+    let mut measurement =
+        Measurement { endpoints, options, nodes: nodes.collect(), failed_at: vec![None; endpoints.len()] };
+    let tracks_hot_keys = |node: &MeasuredNode<'_>| {
+        options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
+    };
+    for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
+        cachewright_live::start_hot_key_tracking(server, options.duration, timeouts).await
+    }) {
+        measurement.nodes[index].hot_keys = started.map(|()| Vec::new());
+    }
+    let start = Instant::now();
+    while let Some(remaining) = options.duration.checked_sub(start.elapsed()) {
+        // If little time remains, keys are only sampled after the last reading, so that the sampling commands do not
+        // distort the measured rates.
+        if options.sample_keys && remaining.as_secs_f64() > sampling::MIN_INTERVAL_SECONDS {
+            measurement.sample();
+        }
+        sleep(remaining.min(TICK));
+        on_tick();
+    }
+    for (index, reading) in measurement.query(
+        |node| node.error().is_none(),
+        async |server, _| cachewright_live::read(server, timeouts).await,
+    ) {
+        measurement.nodes[index].last_reading = reading_or_unknown(reading);
+    }
+    for (index, tracked) in measurement
+        .query(tracks_hot_keys, async |server, _| cachewright_live::hot_keys(server, timeouts).await)
+    {
+        measurement.nodes[index].hot_keys = tracked;
+    }
+    if options.sample_keys {
+        measurement.sample();
+    }
+    for node in measurement
+        .nodes
+        .iter_mut()
+        .filter(|node| node.samples.as_ref().is_ok_and(|samples| !samples.is_empty()))
+    {
+        let mut counter = KeyCounter::new(&node.keyspaces);
+        for key in node.sampled_keys() {
+            counter.add(0, key);
+        }
+        node.key_usage = Some(counter.finish(node, false));
+    }
+    measurement.nodes
+}
+
+/// Replaces the sampled key usage with that of all keys. Calls `on_keys` with the size of each batch.
+pub fn scan_all<'m>(
+    endpoints: &[Endpoint<'m>],
+    nodes: &mut [MeasuredNode<'m>],
+    keys_per_second: Option<NonZeroU32>,
+    options: MeasureOptions,
+    on_keys: impl Fn(usize),
+) {
+    let selected: Vec<usize> =
+        (0..nodes.len()).filter(|index| sampling::represents_its_keys(&nodes[*index], nodes)).collect();
+    let results = run_concurrently(selected.iter(), options.concurrency, async |&index| {
+        let node = &nodes[index];
+        let databases: Vec<u32> = node.databases().iter().map(|database| database.0).collect();
+        let scan = async |server: &ConnectOptions, state: &ServerState| {
+            let mut counter = KeyCounter::new(&node.keyspaces);
+            let count = |database, keys: &[SampledKey]| {
+                for key in keys {
+                    counter.add(database, key);
+                }
+                on_keys(keys.len());
+            };
+            cachewright_live::scan_all(server, state, &databases, keys_per_second, options.timeouts, count)
+                .await?;
+            Ok(counter.finish(node, true))
+        };
+        read_keys(endpoints, nodes, index, true, scan).await
+    });
+    for (index, result) in selected.into_iter().zip(results) {
+        let node = &mut nodes[index];
+        (node.key_usage, node.has_failed_scan) = (result.as_ref().ok().cloned(), result.is_err());
+        if let Err(error) = result {
+            node.samples = Err(error);
+        }
+    }
+}
+
+/// Reads the keys of `nodes[index]`. With `prefers_replica` it tries a replica first, to take load off the primary.
+async fn read_keys<T>(
+    endpoints: &[Endpoint<'_>],
+    nodes: &[MeasuredNode<'_>],
+    index: usize,
+    prefers_replica: bool,
+    read: impl AsyncFn(&ConnectOptions, &ServerState) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let read_from = async |index: usize| {
+        read(&endpoints[index].connect_options.clone()?, nodes[index].server().ok_or(Error::Timeout)?).await
+    };
+    if let Some(replica) =
+        nodes.iter().position(|node| prefers_replica && node.replicates_from(&nodes[index]))
+        && let Ok(result) = read_from(replica).await
+    {
+        return Ok(result);
+    }
+    read_from(index).await
+}
+
+/// Runs the rules of `check` on the configuration of each Redis or Valkey server, and keeps the errors and warnings.
+pub fn check_configurations(
+    endpoints: &[Endpoint<'_>],
+    nodes: &mut [MeasuredNode<'_>],
+    timeouts: Timeouts,
+    today: Date,
+) {
+    for (endpoint, node) in
+        endpoints.iter().zip(nodes).filter(|(_, node)| node.server().is_some() && node.is_fully_checked())
+    {
+        let Ok(server) = &endpoint.connect_options else { continue };
+        let state =
+            cachewright_live::detect_and_observe(server, false, timeouts).unwrap_or_else(NodeState::Unknown);
+        let mut stack = Stack::default();
+        let Ok(existing) = server_from_state(&mut stack, &server.address, &state) else { continue };
+        stack.servers.push(existing);
+        let checked = check_stack(&stack, None, today);
+        let findings = checked
+            .diagnostics
+            .iter()
+            .filter(|finding| finding.rule.is_lint() && finding.level <= Level::Warning);
+        node.config_findings = findings
+            .map(|finding| Diagnostic {
+                level: finding.level,
+                help: finding.help.clone(),
+                ..node.diagnostic(finding.rule, &finding.title)
+            })
+            .collect();
+    }
+}
+
+fn reading_or_unknown(reading: Result<Reading, Error>) -> Reading {
+    reading.unwrap_or_else(|error| NodeState::Unknown(error).into())
+}
+
+struct Measurement<'r, 'm> {
+    endpoints: &'r [Endpoint<'m>],
+    options: MeasureOptions,
+    nodes: Vec<MeasuredNode<'m>>,
+    /// For each node, when a repeated sample last failed.
+    failed_at: Vec<Option<Instant>>,
+}
+
+impl<'m> Measurement<'_, 'm> {
+    /// Queries the nodes that pass `filter` concurrently. Returns each one's index and result.
+    fn query<T>(
+        &self,
+        filter: impl Fn(&MeasuredNode<'m>) -> bool,
+        request: impl AsyncFn(&ConnectOptions, &MeasuredNode<'m>) -> Result<T, Error>,
+    ) -> Vec<(usize, Result<T, Error>)> {
+        let selected: Vec<usize> =
+            (0..self.nodes.len()).filter(|index| filter(&self.nodes[*index])).collect();
+        let replies = run_concurrently(selected.iter(), self.options.concurrency, async move |index| {
+            request(&self.endpoints[*index].connect_options.clone()?, &self.nodes[*index]).await
+        });
+        selected.into_iter().zip(replies).collect()
+    }
+
+    /// Takes the samples that are due. A repeated sample that fails only leaves a gap.
+    fn sample(&mut self) {
+        let (nodes, interval) = (&self.nodes, Duration::from_secs_f64(sampling::MIN_INTERVAL_SECONDS));
+        let is_due = |index: &usize| {
+            sampling::is_due(&nodes[*index], nodes)
+                && self.failed_at[*index].is_none_or(|time| time.elapsed() >= interval)
+        };
+        let due: Vec<usize> = (0..nodes.len()).filter(is_due).collect();
+        let taken = run_concurrently(due.iter(), self.options.concurrency, async |&index| {
+            let previous = nodes[index].samples.iter().flatten().last();
+            let sample = async |server: &ConnectOptions, state: &ServerState| {
+                cachewright_live::sample(server, state, previous, self.options.timeouts).await
+            };
+            read_keys(self.endpoints, nodes, index, !sampling::needs_ages(&nodes[index]), sample).await
+        });
+        for (index, sample) in due.into_iter().zip(taken) {
+            match (&mut self.nodes[index].samples, sample) {
+                (Ok(samples), Ok(sample)) => samples.push(sample),
+                (Ok(samples), Err(_)) if !samples.is_empty() => self.failed_at[index] = Some(Instant::now()),
+                (samples, sample) => *samples = sample.map(|sample| vec![sample]),
+            }
+        }
+    }
+}

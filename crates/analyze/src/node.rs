@@ -1,0 +1,325 @@
+//! What was measured on one node.
+
+use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
+use cachewright_live::{
+    ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, SentinelState,
+    ServerState,
+};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Keyspace};
+use time::OffsetDateTime;
+
+use super::KeyUsage;
+
+/// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
+const MIN_EVICTABLE_FRACTION: f64 = 0.1;
+/// Bytes per second. Below this, dividing the replication offset by the rate gives no useful lag.
+const MIN_WRITE_RATE: f64 = 1e5;
+
+/// Two readings of a node, and what else was measured between them.
+#[derive(Debug)]
+pub struct MeasuredNode<'m> {
+    /// The name of its deployment.
+    pub group_name: String,
+    pub name: String,
+    /// The node in the spec, if there is one.
+    pub spec_node: Option<AnyNode<'m>>,
+    /// The keyspaces of its deployment.
+    pub keyspaces: Vec<&'m Keyspace>,
+    pub connection: ConnectionDetails,
+    pub first_reading: Reading,
+    pub last_reading: Reading,
+    /// The date and time of the readings.
+    pub now: OffsetDateTime,
+    /// Samples of the same slice of its keys, oldest first.
+    pub samples: Result<Vec<KeySample>, Error>,
+    /// What fills its memory, if its keys were read.
+    pub key_usage: Option<KeyUsage<'m>>,
+    /// Whether `--full` could not read all its keys. `samples` has the error.
+    pub has_failed_scan: bool,
+    /// What the rules of `check` find in its configuration. Only set without a spec.
+    pub config_findings: Vec<Diagnostic>,
+    /// Key names from HOTKEYS, each with its share of the CPU time.
+    pub hot_keys: Result<Vec<(String, f64)>, Error>,
+}
+
+/// The role that a node reports, which may differ from the spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::Display, serde::Serialize)]
+#[strum(serialize_all = "lowercase")]
+#[serde(rename_all = "lowercase")]
+pub enum LiveRole {
+    Primary,
+    Replica,
+    Sentinel,
+    Memcached,
+    /// The node could not be checked.
+    #[default]
+    Unknown,
+}
+
+impl MeasuredNode<'_> {
+    /// `deployment/node`, or the address if there is no spec.
+    pub(crate) fn full_name(&self) -> String {
+        self.spec_node.map_or_else(|| self.name.clone(), |declared| declared.name())
+    }
+
+    pub fn role(&self) -> LiveRole {
+        match self.last_reading.state {
+            NodeState::Server(_) if self.info_field_is("role", "master") => LiveRole::Primary,
+            NodeState::Server(_) => LiveRole::Replica,
+            NodeState::Sentinel(_) => LiveRole::Sentinel,
+            NodeState::Memcached(_) => LiveRole::Memcached,
+            NodeState::Unknown(_) => LiveRole::Unknown,
+        }
+    }
+
+    /// Why it could not be checked.
+    pub fn error(&self) -> Option<&Error> {
+        if let NodeState::Unknown(error) = &self.last_reading.state { Some(error) } else { None }
+    }
+
+    /// Whether it did not answer at all.
+    pub(crate) fn is_down(&self) -> bool {
+        matches!(self.error(), Some(Error::NoConnection(_) | Error::Timeout))
+    }
+
+    /// `None` unless it is a Redis or Valkey server.
+    pub fn server(&self) -> Option<&ServerState> {
+        if let NodeState::Server(state) = &self.last_reading.state { Some(state) } else { None }
+    }
+
+    pub(super) fn sentinel(&self) -> Option<&SentinelState> {
+        if let NodeState::Sentinel(state) = &self.last_reading.state { Some(state) } else { None }
+    }
+
+    /// Whether the spec has it on a managed service, where it stands for the whole deployment and CONFIG is blocked.
+    pub fn is_managed(&self) -> bool {
+        self.spec_node.is_some_and(|node| node.platform().is_managed())
+    }
+
+    /// Failed requests that the rules depend on, each with the ACL permission that it needs.
+    pub(crate) fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
+        let all = match &self.last_reading.state {
+            NodeState::Server(state) => vec![
+                ("config|get", state.settings.as_ref().err().filter(|_| !self.is_managed())),
+                ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
+                ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
+            ],
+            NodeState::Sentinel(state) => {
+                let mut quorums = state.peers.values().filter_map(|peers| peers.quorum_check.as_ref().err());
+                let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
+                vec![("sentinel|masters", state.monitored.as_ref().err()), ("sentinel|ckquorum", refused)]
+            }
+            _ => Vec::new(),
+        };
+        all.into_iter().filter_map(|(permission, error)| Some((permission, error?))).collect()
+    }
+
+    /// Whether all data needed to detect problems could be read.
+    pub fn is_fully_checked(&self) -> bool {
+        self.error().is_none() && self.failed_requests().is_empty() && !self.has_failed_scan
+    }
+
+    /// Whether it is a connected replica of another node.
+    pub fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
+        self.info_field_is("master_link_status", "up")
+            && primary.role() == LiveRole::Primary
+            && self.info_field("master_replid") == primary.info_field("master_replid")
+    }
+
+    pub(crate) fn eviction_policy(&self) -> &str {
+        self.info_field("maxmemory_policy").unwrap_or_default()
+    }
+
+    /// A number in `INFO` or `stats`.
+    pub(crate) fn info_number(&self, name: &str) -> Option<f64> {
+        number(&self.last_reading, name)
+    }
+
+    /// The seconds between the readings.
+    pub(crate) fn elapsed_seconds(&self) -> f64 {
+        self.last_reading.taken_at.duration_since(self.first_reading.taken_at).as_secs_f64()
+    }
+
+    /// A diagnostic for this node, located at its deployment in the spec.
+    pub fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
+        let syntax =
+            if self.role() == LiveRole::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        let location = match self.spec_node {
+            Some(declared) => Location::Span(declared.group_name().span),
+            None => Location::Server { address: self.name.clone(), syntax },
+        };
+        Diagnostic::at(rule, location, title).on_nodes([self.full_name()])
+    }
+
+    /// Like [`Self::diagnostic`], but located at `setting` if the spec sets it.
+    pub(super) fn diagnostic_at_setting(
+        &self,
+        rule: &'static Rule,
+        setting: &str,
+        title: impl Into<String>,
+    ) -> Diagnostic {
+        let span = self.spec_node.and_then(|declared| match declared {
+            AnyNode::Server(deployment, node) => EffectiveConfig::for_server(deployment, node).span(setting),
+            _ => declared.node().overrides.get(setting)?.origin.span(),
+        });
+        let diagnostic = self.diagnostic(rule, title);
+        Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
+    }
+
+    pub(super) fn info_fields(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.last_reading
+            .state
+            .info_fields()
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    pub(super) fn info_field(&self, name: &str) -> Option<&str> {
+        self.last_reading.state.info_fields()?.get(name).map(String::as_str)
+    }
+
+    pub(super) fn info_field_is(&self, name: &str, value: &str) -> bool {
+        self.info_field(name) == Some(value)
+    }
+
+    pub(super) fn setting(&self, name: &str) -> Option<&str> {
+        std::str::from_utf8(self.server()?.settings.as_ref().ok()?.get(name)?).ok()
+    }
+
+    /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
+    pub(super) fn counter_delta(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
+        let same_run = self.first_reading.state.info_fields()?.get("run_id").map(String::as_str)
+            == self.info_field("run_id");
+        Some(counter(&self.last_reading)? - counter(&self.first_reading)?)
+            .filter(|growth| same_run && *growth >= 0.0)
+    }
+
+    pub(super) fn has_grown(&self, counter: &str) -> bool {
+        self.counter_delta(|reading| number(reading, counter)) > Some(0.0)
+    }
+
+    /// The growth of a counter in a line such as `errorstat_OOM:count=3`, which only exists after its first event.
+    pub(super) fn subfield_delta(&self, field: &str, counter: &str) -> f64 {
+        let count = |reading: &Reading| {
+            reading.state.info_fields()?.get(field).map_or(Some(0.0), |line| subfield(line, counter))
+        };
+        self.counter_delta(count).unwrap_or(0.0)
+    }
+
+    /// How much a counter grows per second.
+    pub(super) fn rate_per_second(&self, name: &str) -> Option<f64> {
+        Some(self.counter_delta(|reading| number(reading, name))? / self.elapsed_seconds())
+    }
+
+    /// The memory that counts against the limit, and the limit, if there is one.
+    pub(crate) fn used_and_max_memory(&self) -> Option<(f64, f64)> {
+        let used = self.info_number("used_memory")? - self.info_number("mem_not_counted_for_evict")?;
+        Some((used, self.info_number("maxmemory").filter(|limit| *limit > 0.0)?))
+    }
+
+    pub(super) fn clients(&self) -> Option<f64> {
+        self.info_number("connected_clients").or(self.info_number("curr_connections"))
+    }
+
+    pub(super) fn max_clients(&self) -> Option<f64> {
+        // `INFO` only reports `maxclients` since 6.2, so fall back to `CONFIG GET`.
+        let reported = self.info_number("maxclients").or(self.info_number("max_connections"));
+        reported.or_else(|| self.setting("maxclients")?.parse().ok())
+    }
+
+    /// The number of keys in all databases, and of those with a TTL.
+    pub fn total_and_expiring_keys(&self) -> (f64, f64) {
+        self.databases().iter().fold((0.0, 0.0), |sum, (_, keys, expiring)| (sum.0 + keys, sum.1 + expiring))
+    }
+
+    /// Whether its policy finds enough keys to evict.
+    pub(super) fn can_evict(&self) -> bool {
+        let (keys, expiring) = self.total_and_expiring_keys();
+        self.eviction_policy().starts_with("allkeys")
+            || (self.eviction_policy().starts_with("volatile") && expiring >= MIN_EVICTABLE_FRACTION * keys)
+    }
+
+    /// The keys of the first sample.
+    pub(crate) fn sampled_keys(&self) -> &[SampledKey] {
+        self.samples.iter().flatten().next().map_or(&[], |sample| &sample.keys)
+    }
+
+    /// Its connected replicas: address, port, and seconds behind.
+    pub(super) fn replicas(&self) -> impl Iterator<Item = (String, u16, f64)> {
+        let lines = (0..).map_while(|number| self.info_field(&format!("slave{number}")));
+        lines.filter(|line| line.contains("state=online")).filter_map(|line| {
+            // `lag` only says when the replica last answered. One that answers can still be far behind.
+            let behind = self.info_number("master_repl_offset")? - subfield::<f64>(line, "offset")?;
+            let write_rate = self.rate_per_second("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
+            let lag =
+                subfield::<f64>(line, "lag")?.max(write_rate.map_or(0.0, |rate| (behind / rate).floor()));
+            Some((subfield(line, "ip")?, subfield(line, "port")?, lag))
+        })
+    }
+
+    pub(super) fn deployment(&self) -> Option<&Deployment> {
+        if let Some(AnyNode::Server(deployment, _)) = self.spec_node { Some(deployment) } else { None }
+    }
+
+    /// Whether the rendered client uses it. Its reads of versions count as hits and misses too.
+    pub(crate) fn has_rendered_client(&self) -> bool {
+        self.server().is_some() && self.keyspaces.iter().any(|keyspace| keyspace.is_cached())
+    }
+
+    /// Whether the spec says that all its data can be computed again.
+    pub(super) fn is_cache(&self) -> bool {
+        self.deployment().is_some_and(Deployment::is_cache)
+    }
+}
+
+pub(super) fn number(reading: &Reading, name: &str) -> Option<f64> {
+    reading.state.info_fields()?.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+/// A value in a line such as `keys=10,expires=3`.
+pub(super) fn subfield<T: std::str::FromStr>(line: &str, name: &str) -> Option<T> {
+    line.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+}
+
+/// How often a command ran, with all its subcommands.
+fn calls(reading: &Reading, command: &str) -> f64 {
+    let matches =
+        |name: &str| name.strip_prefix("cmdstat_").and_then(|name| name.split('|').next()) == Some(command);
+    let lines = reading.state.info_fields().into_iter().flatten().filter(|(name, _)| matches(name));
+    lines.filter_map(|(_, line)| subfield::<f64>(line, "calls")).sum()
+}
+
+/// Estimates how many OBJECT calls, and how many TTL or TYPE calls, came from reading keys. Applications rarely use
+/// OBJECT or MEMORY, and we send at most one TTL and one TYPE with each MEMORY USAGE.
+fn sampling_calls(reading: &Reading) -> (f64, f64) {
+    let keys = calls(reading, "memory");
+    (calls(reading, "object"), calls(reading, "ttl").min(keys) + calls(reading, "type").min(keys))
+}
+
+/// Keyspace hits, excluding our own sampling: OBJECT, TTL and TYPE count as hits, MEMORY USAGE does not.
+pub(super) fn hits(reading: &Reading) -> Option<f64> {
+    let (objects, others) = sampling_calls(reading);
+    let all = number(reading, "keyspace_hits").or(number(reading, "get_hits"))?;
+    Some((all - objects - others).max(0.0))
+}
+
+pub(super) fn misses(reading: &Reading) -> Option<f64> {
+    number(reading, "keyspace_misses").or(number(reading, "get_misses"))
+}
+
+/// Commands processed, excluding sampling and monitoring.
+pub(super) fn commands_processed(reading: &Reading) -> Option<f64> {
+    match reading.state {
+        NodeState::Server(_) => {
+            let monitoring =
+                ["auth", "cluster", "config", "info", "memory", "object"].map(|name| calls(reading, name));
+            Some(
+                number(reading, "total_commands_processed")?
+                    - monitoring.iter().sum::<f64>()
+                    - sampling_calls(reading).1,
+            )
+        }
+        _ => ["cmd_get", "cmd_set", "cmd_touch"].iter().map(|name| number(reading, name)).sum(),
+    }
+}

@@ -1,0 +1,210 @@
+//! Terminal output: problems, metrics, recommendations and hit rate predictions.
+
+use anstyle::{AnsiColor, Style};
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::messages::list_nodes;
+use cachewright_diagnostic::output::table::TextTable;
+use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, TerminalText};
+use cachewright_diagnostic::{Level, pluralize};
+use cachewright_servers::value::format_bytes;
+
+use super::{AnalyzeReport, error_and_advice, missing_measurements};
+use crate::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, is_problem};
+
+/// A nearly empty deployment gets no table of its keys.
+const MIN_BYTES_FOR_TABLE: f64 = 1e6;
+const MIN_KEYS_FOR_TABLE: f64 = 100.0;
+const PLAIN: Style = Style::new();
+const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+
+pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    let problems = write_diagnostics(report, &mut page, true);
+    for ((error, help), nodes) in group_nodes_by(report, |analysis| {
+        error_and_advice(analysis.node).filter(|_| analysis.diagnostics.is_empty())
+    }) {
+        write_finding(
+            &mut page,
+            ERROR_STYLE,
+            &format!("could not check {}", list_nodes(&nodes)),
+            &error,
+            &help,
+        );
+    }
+    metrics_table(report, &mut page);
+    for analysis in report.deployments {
+        if let Some(usage) = analysis.usage.as_ref().filter(|usage| {
+            usage.used_memory - usage.overhead >= MIN_BYTES_FOR_TABLE
+                || usage.total_keys >= MIN_KEYS_FOR_TABLE
+        }) {
+            super::usage::write(analysis, usage, &mut page);
+        }
+    }
+    let recommendations = write_diagnostics(report, &mut page, false);
+    if options.verbose && problems == 0 {
+        predictions(report, &mut page);
+    }
+    page.blank_line();
+    for (reason, nodes) in group_nodes_by(report, |analysis| missing_measurements(analysis.node)) {
+        page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
+    }
+    let all = pluralize(report.nodes().count(), "node");
+    let (style, summary) =
+        match (problems, report.nodes().filter(|analysis| !analysis.node.is_fully_checked()).count()) {
+            (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
+            (_, 0) => (ERROR_STYLE, format!("{}, {all} checked", pluralize(problems, "problem"))),
+            (0, unchecked) => (ERROR_STYLE, format!("could not fully check {unchecked} of {all}")),
+            (_, unchecked) => (
+                ERROR_STYLE,
+                format!("{}, could not fully check {unchecked} of {all}", pluralize(problems, "problem")),
+            ),
+        };
+    let more = (recommendations > 0).then(|| format!("; {}", pluralize(recommendations, "recommendation")));
+    page.paragraph("", &(summary + &more.unwrap_or_default()), style);
+    page.text
+}
+
+/// Collects the distinct values that `items` returns, each with the names of the nodes it was returned for.
+fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
+    report: &AnalyzeReport<'_>,
+    items: impl Fn(&NodeAnalysis<'_>) -> I,
+) -> Vec<(T, Vec<String>)> {
+    let mut groups: Vec<(T, Vec<String>)> = Vec::new();
+    for analysis in report.nodes() {
+        for item in items(analysis) {
+            match groups.iter_mut().find(|(other, _)| *other == item) {
+                Some((_, nodes)) => nodes.push(analysis.node.full_name()),
+                None => groups.push((item, vec![analysis.node.full_name()])),
+            }
+        }
+    }
+    groups
+}
+
+/// Writes the problems or the recommendations, worst first. Returns their number.
+fn write_diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bool) -> usize {
+    let mut groups = group_nodes_by(report, |analysis| {
+        let selected = analysis
+            .diagnostics
+            .iter()
+            .filter(|diagnostic| is_problem(diagnostic.rule, diagnostic.level) == problems);
+        selected
+            .map(|diagnostic| {
+                (
+                    diagnostic.level,
+                    diagnostic.rule,
+                    diagnostic.title.clone(),
+                    report.help_with_location(analysis.node, diagnostic),
+                )
+            })
+            .collect::<Vec<_>>()
+    });
+    groups.sort_by_key(|((level, rule, ..), _)| (*level, *rule));
+    for ((level, rule, title, action), nodes) in &groups {
+        let (style, label) = match level {
+            Level::Error => (ERROR_STYLE, level.name()),
+            _ if problems => (WARNING, level.name()),
+            _ => (BOLD, "recommendation"),
+        };
+        write_finding(page, style, &format!("{label}[{}]: {}", rule.name, list_nodes(nodes)), title, action);
+    }
+    groups.len()
+}
+
+fn write_finding(page: &mut TerminalText, style: Style, title: &str, issue: &str, action: &str) {
+    page.blank_line();
+    page.paragraph("", title, style);
+    page.paragraph("  ", issue, PLAIN);
+    page.paragraph("  next: ", action, PLAIN);
+}
+
+fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
+    let mut table = TextTable::with_header([
+        "NODE", "ROLE", "MEMORY", "HITS", "OPS/S", "EVICT/S", "EXPIRE/S", "CLIENTS", "LAG",
+    ]);
+    let number = |number: Option<f64>| {
+        number.map(|n| if n > 0.0 && n < 1.0 { format!("{n:.2}") } else { format!("{n:.0}") })
+    };
+    for NodeAnalysis { node, metrics, .. } in report.nodes() {
+        let limit = metrics.memory_limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
+        let star = if metrics.hit_rate_covers_uptime() { "*" } else { "" };
+        let cells = [
+            Some(node.full_name()),
+            Some(node.role().to_string()),
+            metrics.used_memory.map(|used| format_bytes(used) + &limit),
+            metrics.hit_rate().map(|rate| format!("{rate:.1}%{star}")),
+            number(metrics.ops_per_second),
+            number(metrics.evictions_per_second),
+            number(metrics.expirations_per_second),
+            number(metrics.clients),
+            metrics.replication_lag_seconds.map(|lag| format!("{lag}s")),
+        ];
+        table.row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
+    }
+    if report.nodes().any(|analysis| analysis.node.error().is_none()) {
+        page.blank_line();
+        page.text.push_str(&table.render(None));
+    }
+    let has_star = |metrics: &Metrics| metrics.hit_rate_covers_uptime() && metrics.hit_rate().is_some();
+    if report.nodes().any(|analysis| has_star(&analysis.metrics)) {
+        page.line("* since the server's start: there were fewer than 1,000 reads while measuring");
+    }
+    if report
+        .nodes()
+        .any(|analysis| analysis.node.has_rendered_client() && analysis.metrics.hit_rate().is_some())
+    {
+        page.paragraph("", "HITS includes the rendered client's reads of versions; its own `stats` has the application's hit rate", PLAIN);
+    }
+}
+
+fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
+    let mut unknown = Vec::new();
+    for Analysis { name, prediction, metrics, .. } in report.deployments {
+        let prediction = match prediction {
+            Some(Ok(prediction)) => prediction,
+            Some(Err(reason)) if metrics.hit_rate().is_some() => {
+                unknown.push(format!("{name}: cannot tell what more or less memory would do: {reason}"));
+                continue;
+            }
+            _ => continue,
+        };
+        let (rate, memory, eviction_age) =
+            (prediction.hit_rate, format_bytes(prediction.total_maxmemory), prediction.eviction_age_seconds);
+        page.blank_line();
+        page.paragraph(
+            "",
+            &format!(
+                "{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {eviction_age}s"
+            ),
+            BOLD,
+        );
+        let list = |wanted: fn(&&HitRateEstimate) -> bool| {
+            let text = |estimate: &HitRateEstimate| {
+                format!(
+                    "{} → {:.0}% (±{:.0})",
+                    format_bytes(estimate.memory_factor * prediction.total_maxmemory),
+                    estimate.hit_rate,
+                    // Wide enough to cover the rounding of the rate.
+                    (estimate.uncertainty + (estimate.hit_rate - estimate.hit_rate.round()).abs()).ceil()
+                )
+            };
+            prediction.estimates.iter().filter(wanted).map(text).collect::<Vec<_>>().join("    ")
+        };
+        page.line(&format!("  less memory:  {}", list(|estimate| estimate.memory_factor < 1.0)));
+        page.line(&format!("  more memory:  {}", list(|estimate| estimate.memory_factor > 1.0)));
+        if prediction.observed_long_enough {
+            page.line(&format!("  LFU instead:  {}", list(|estimate| estimate.lfu)));
+        } else {
+            page.line(&format!(
+                "  the numbers for more memory are a guess; `--for {}m` measures them",
+                prediction.minutes_needed()
+            ));
+        }
+    }
+    if !unknown.is_empty() {
+        page.blank_line();
+    }
+    for line in unknown {
+        page.paragraph("", &line, PLAIN);
+    }
+}

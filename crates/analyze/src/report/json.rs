@@ -1,0 +1,156 @@
+//! The document that `docs/analyze.md` describes.
+
+use cachewright_servers::value::format_bytes;
+use serde_json::{Value, json};
+
+use super::{AnalyzeReport, error_and_advice, missing_measurements, priority_label};
+use crate::{
+    Analysis, HitRateEstimate, KeyUsage, Metrics, NodeAnalysis, Prediction, UsageRow, category, is_problem,
+};
+
+pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
+    let deployments: Value = report.deployments.iter().map(|analysis| deployment(report, analysis)).collect();
+    format!("{:#}\n", json!({ "format": "cachewright.analyze", "version": 1, "deployments": deployments }))
+}
+
+fn deployment(report: &AnalyzeReport<'_>, analysis: &Analysis<'_>) -> Value {
+    let mut value = common_fields(report, analysis.name, &analysis.metrics, &analysis.nodes);
+    value["prediction"] = match &analysis.prediction {
+        Some(Ok(known)) => prediction(known),
+        Some(Err(reason)) => json!({ "cannotTell": reason }),
+        None => Value::Null,
+    };
+    value["keys"] = analysis.usage.as_ref().map(|usage| key_usage(analysis, usage)).into();
+    value["nodes"] = analysis.nodes.iter().map(|analysis| node(report, analysis)).collect();
+    value
+}
+
+fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
+    let mut value =
+        common_fields(report, &analysis.node.name, &analysis.metrics, std::slice::from_ref(analysis));
+    let kind = analysis.node.error().map(|error| error.kind().name());
+    value["role"] = analysis.node.role().to_string().into();
+    value["error"] = error_and_advice(analysis.node)
+        .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
+        .into();
+    value["notMeasured"] = missing_measurements(analysis.node).into();
+    value
+}
+
+/// What deployments and nodes have in common.
+fn common_fields(
+    report: &AnalyzeReport<'_>,
+    name: &str,
+    numbers: &Metrics,
+    nodes: &[NodeAnalysis<'_>],
+) -> Value {
+    let mut all: Vec<_> = nodes
+        .iter()
+        .flat_map(|analysis| analysis.diagnostics.iter().map(|diagnostic| (analysis.node, diagnostic)))
+        .collect();
+    all.sort_by_key(|(_, diagnostic)| diagnostic.level);
+    let (mut problems, mut recommendations) = (Vec::new(), Vec::new());
+    for (node, diagnostic) in all {
+        let (rule, level) = (diagnostic.rule, diagnostic.level);
+        let (file, line) = report.file_and_line(diagnostic).unzip();
+        let list = if is_problem(rule, level) { &mut problems } else { &mut recommendations };
+        list.push(json!({
+            "category": category(rule),
+            "issue": diagnostic.title,
+            "action": report.help_with_location(node, diagnostic),
+            "priority": priority_label(rule, level),
+            "rule": rule.name,
+            "node": node.name,
+            "file": file,
+            "line": line,
+        }));
+    }
+    let status = if nodes.iter().all(|analysis| analysis.node.is_fully_checked()) {
+        "success"
+    } else if nodes.iter().all(|analysis| analysis.node.error().is_some()) {
+        "error"
+    } else {
+        "partial"
+    };
+    json!({
+        "name": name,
+        "operation": "analyze-cache",
+        "status": status,
+        "metrics": metrics(numbers),
+        "problems": problems,
+        "recommendations": recommendations,
+    })
+}
+
+fn metrics(metrics: &Metrics) -> Value {
+    json!({
+        "hitRate": number(metrics.hit_rate()),
+        "missRate": number(metrics.hit_rate().map(|rate| 100.0 - rate)),
+        "hitRateSinceStart": metrics.hit_rate_covers_uptime(),
+        "evictionRate": number(metrics.evictions_per_second),
+        "expirationRate": number(metrics.expirations_per_second),
+        "operationRate": number(metrics.ops_per_second),
+        "replicationLagSeconds": number(metrics.replication_lag_seconds),
+        "memoryUsage": {
+            "used": metrics.used_memory.map(format_bytes),
+            "peak": metrics.peak_memory.map(format_bytes),
+            "maxmemory": metrics.memory_limit.map(format_bytes),
+            "utilizationPercent": number(metrics.used_memory.zip(metrics.memory_limit).map(|(used, limit)| (100.0 * used / limit).round())),
+            "usedBytes": number(metrics.used_memory),
+            "peakBytes": number(metrics.peak_memory),
+            "maxmemoryBytes": number(metrics.memory_limit),
+        },
+        "connections": {
+            "current": number(metrics.clients),
+            "blocked": number(metrics.blocked_clients),
+            "maxClients": number(metrics.max_clients),
+        },
+    })
+}
+
+fn key_usage(analysis: &Analysis<'_>, usage: &KeyUsage<'_>) -> Value {
+    let pattern = |row: &UsageRow<'_>| {
+        let declared = analysis.declared_bytes(row);
+        json!({
+            "pattern": row.pattern,
+            "database": row.database,
+            "keyspace": row.keyspace.map(|keyspace| &keyspace.name.value),
+            "types": row.tally.types.keys().map(ToString::to_string).collect::<Value>(),
+            "keys": number(row.tally.keys.round()),
+            "expiringKeys": number(row.tally.expiring.round()),
+            "bytes": number(row.tally.bytes.round()),
+            "declaredBytes": declared.map(|bytes| [bytes.low, bytes.high].map(|bytes| number(bytes.round()))),
+        })
+    };
+    json!({
+        "complete": usage.is_complete(),
+        "read": number(usage.counted_keys),
+        "total": number(usage.total_keys),
+        "serverBytes": number(usage.overhead.round()),
+        "unexplainedBytes": number(usage.unexplained().round()),
+        "patterns": usage.rows.iter().map(pattern).collect::<Value>(),
+    })
+}
+
+fn prediction(prediction: &Prediction) -> Value {
+    let estimate = |estimate: &HitRateEstimate| {
+        json!({
+            "policy": if estimate.lfu { "lfu" } else { "lru" },
+            "maxmemoryBytes": number((estimate.memory_factor * prediction.total_maxmemory).round()),
+            "hitRate": number(estimate.hit_rate),
+            "uncertainty": number(estimate.uncertainty),
+        })
+    };
+    json!({
+        "hitRate": number(prediction.hit_rate),
+        "survivalSeconds": number(prediction.eviction_age_seconds),
+        "watched": prediction.observed_long_enough,
+        "estimates": prediction.estimates.iter().map(estimate).collect::<Value>(),
+    })
+}
+
+/// A number with at most two decimals. Whole numbers have none.
+fn number(number: impl Into<Option<f64>>) -> Value {
+    let text = number.into().map(|number| ((number * 100.0).round() / 100.0 + 0.0).to_string());
+    text.and_then(|text| text.parse().ok()).unwrap_or_default()
+}

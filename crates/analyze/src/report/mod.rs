@@ -1,0 +1,133 @@
+//! Reports of `analyze`, in the formats of `drift`. One file per format.
+
+mod human;
+mod json;
+mod prometheus;
+mod usage;
+
+use cachewright_diagnostic::builtin::NOT_CHECKED;
+use cachewright_diagnostic::output::ci::{CiFormat, Suite};
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat, ci};
+use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources};
+use cachewright_live::Error;
+use cachewright_live::advice::advice;
+
+use crate::{Analysis, MeasuredNode, NodeAnalysis, is_problem};
+
+#[derive(Debug, Clone, Copy)]
+pub struct AnalyzeReport<'a> {
+    /// The name of the spec; empty without one.
+    pub name: &'a str,
+    /// Empty without a spec.
+    pub sources: &'a Sources,
+    pub deployments: &'a [Analysis<'a>],
+}
+
+/// Without `verbose`, the human format omits the predictions.
+pub fn emit(report: &AnalyzeReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
+    match format {
+        LiveFormat::Human => human::render(report, options),
+        LiveFormat::Json => json::render(report),
+        LiveFormat::Junit => render_ci(report, CiFormat::Junit),
+        LiveFormat::Github => render_ci(report, CiFormat::Github),
+        LiveFormat::Sarif => render_ci(report, CiFormat::Sarif),
+        LiveFormat::Prometheus => prometheus::render(report),
+    }
+}
+
+impl<'a> AnalyzeReport<'a> {
+    /// The nodes of all deployments.
+    pub fn nodes(&self) -> impl Iterator<Item = &'a NodeAnalysis<'a>> + use<'a> {
+        self.deployments.iter().flat_map(|deployment| &deployment.nodes)
+    }
+
+    fn file_and_line(&self, diagnostic: &Diagnostic) -> Option<(&'a str, usize)> {
+        let location = self.sources.locate(diagnostic.span()?);
+        Some((location.file, location.start.line))
+    }
+
+    /// A diagnostic's help, followed by the line to edit if it is about a setting.
+    fn help_with_location(&self, node: &MeasuredNode<'_>, diagnostic: &Diagnostic) -> String {
+        let syntax = diagnostic.syntax(self.sources);
+        let help = diagnostic
+            .help
+            .iter()
+            .map(|help| cachewright_diagnostic::output::help::render(help, syntax))
+            .collect::<Vec<_>>()
+            .join("; ");
+        let is_about_setting = diagnostic.help.iter().any(|help| help.suggestion.is_some())
+            || diagnostic.span() != node.spec_node.map(|declared| declared.group_name().span);
+        match self.file_and_line(diagnostic) {
+            Some((file, line)) if is_about_setting => format!("{help} ({file}:{line})"),
+            _ => help,
+        }
+    }
+}
+
+/// The name of a level in the JSON report, Prometheus labels and graphs.
+pub(crate) fn priority_label(rule: &Rule, level: Level) -> &'static str {
+    match level {
+        Level::Error => "critical",
+        Level::Warning if is_problem(rule, level) => "warning",
+        Level::Warning => "high",
+        Level::Info => "medium",
+        Level::Hint => "low",
+    }
+}
+
+fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
+    let suites = report.deployments.iter().map(|deployment| {
+        let diagnostics = deployment.nodes.iter().flat_map(|analysis| {
+            analysis.diagnostics.iter().cloned().chain(not_checked_diagnostics(analysis.node))
+        });
+        let nodes = deployment.nodes.iter().map(|analysis| analysis.node.full_name()).collect();
+        Suite { nodes, ..Suite::new(deployment.name, diagnostics, report.sources) }
+    });
+    ci::render(format, "analyze", Some(report.name).filter(|name| !name.is_empty()), suites, is_problem)
+}
+
+/// Diagnostics for everything that could not be read from a node.
+fn not_checked_diagnostics(node: &MeasuredNode<'_>) -> Vec<Diagnostic> {
+    let error = error_and_advice(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
+    let level = if node.is_fully_checked() { Level::Info } else { Level::Error };
+    let missing = missing_measurements(node)
+        .into_iter()
+        .map(|title| Diagnostic { level, ..node.diagnostic(NOT_CHECKED, title) });
+    error.into_iter().chain(missing).collect()
+}
+
+/// Why a node could not be checked, and what to do.
+fn error_and_advice(node: &MeasuredNode<'_>) -> Option<(String, String)> {
+    let error = node.error()?;
+    let help = match error {
+        Error::NoAuth | Error::WrongPass(_) if node.spec_node.is_none() => {
+            format!("put the password into REDISCLI_AUTH, and the user into `--user`{}", error.explain_hint())
+        }
+        Error::NoConnection(_) | Error::ConnectionLost(_) | Error::Timeout | Error::UnknownServer(_)
+            if node.spec_node.is_none() =>
+        {
+            "check that it is running, and the scheme: `redis://`, `rediss://` for TLS, or `memcached://`"
+                .to_owned()
+        }
+        _ => advice(error, &node.connection),
+    };
+    Some((error.to_string(), help))
+}
+
+/// What could not be measured on a node, and why.
+fn missing_measurements(node: &MeasuredNode<'_>) -> Vec<String> {
+    let reason = |error: &Error, help: &str| match error {
+        Error::NoPerm(permission) => format!("the user lacks {permission}{help}"),
+        Error::Unsupported(reason) => reason.clone(),
+        error => error.to_string(),
+    };
+    let help = if node.spec_node.is_some() { "; `analyze = true` gives it to the `observer`" } else { "" };
+    let keys =
+        node.samples.as_ref().err().map(|error| format!("sizes and ages of keys: {}", reason(error, help)));
+    let hot = node.hot_keys.as_ref().err().map(|error| format!("hot keys: {}", reason(error, "")));
+    let others = node
+        .failed_requests()
+        .into_iter()
+        .map(|(permission, error)| format!("what needs `+{permission}`: {error}"));
+    others.chain(keys).chain(hot).collect()
+}

@@ -1,0 +1,52 @@
+//! Detects the settings that attackers use to write files on the host.
+
+use std::path::Path;
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("attacked-server", group: Health, level: Error, category: "security");
+
+/// The host runs, or trusts, the files in these, also if a container has them mounted below another directory.
+const SYSTEM_DIRS: [&str; 4] = ["spool/cron", "etc/cron.d", "etc/cron.daily", "etc/cron.hourly"];
+const SYSTEM_FILES: [&str; 6] =
+    ["authorized_keys", "authorized_keys2", ".bashrc", ".profile", "crontab", "ld.so.preload"];
+/// A web shell, or a module that is loaded next.
+const CODE_EXTENSIONS: [&str; 4] = ["php", "phtml", "jsp", "so"];
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let (dir, name) = (Path::new(node.setting("dir")?), node.setting("dbfilename")?);
+    let path = dir.join(name);
+    is_suspicious(dir, name).then(|| {
+        let title = format!(
+            "it saves its data to {}, as servers do after an attack",
+            path.display().to_string().escape_debug()
+        );
+        let help = "cut the host off from the network, and treat it and its secrets as compromised";
+        node.diagnostic(RULE, title).help(help)
+    })
+}
+
+fn is_suspicious(dir: &Path, name: &str) -> bool {
+    SYSTEM_DIRS.iter().any(|system| dir.ancestors().any(|parent| parent.ends_with(system)))
+        || dir.ends_with(".ssh")
+        || SYSTEM_FILES.contains(&name)
+        || name.rsplit_once('.').is_some_and(|(_, extension)| CODE_EXTENSIONS.contains(&extension))
+}
+
+#[test]
+fn only_files_that_the_host_acts_on_are_suspicious() {
+    for (dir, name) in [
+        ("/var/spool/cron/crontabs", "root"),
+        ("/srv/app/.ssh", "a"),
+        ("/etc", "crontab"),
+        ("/tmp", "exp.so"),
+    ] {
+        assert!(is_suspicious(Path::new(dir), name), "{dir} {name}");
+    }
+    for (dir, name) in [("/var/lib/cron-jobs", "root"), ("/data", "dump.rdb"), ("/etc/redis", "so")] {
+        assert!(!is_suspicious(Path::new(dir), name), "{dir} {name}");
+    }
+}

@@ -1,0 +1,21 @@
+//! Detects a key that is large enough to delay other clients.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::value::format_bytes;
+
+use super::{MB, rule};
+use crate::MeasuredNode;
+
+rule!("big-keys", group: Tuning, level: Info, category: "keys");
+
+/// Sending a value of this size takes about 8 ms on a gigabit link.
+const BIG_KEY_BYTES: f64 = MB;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let tallies = node.key_usage.as_ref()?.rows.iter().map(|row| &row.tally.largest);
+    let (name, bytes) =
+        tallies.max_by(|a, b| a.1.total_cmp(&b.1)).filter(|(_, bytes)| *bytes >= BIG_KEY_BYTES)?;
+    let title =
+        format!("`{name}` takes {}: other clients wait while it is read or freed", format_bytes(*bytes));
+    Some(node.diagnostic(RULE, title).help("split it, or read it in parts"))
+}

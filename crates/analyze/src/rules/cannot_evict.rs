@@ -1,0 +1,44 @@
+//! Detects a nearly full primary whose eviction policy cannot free memory.
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::{ceil_megabytes, rule};
+use crate::{LiveRole, MeasuredNode};
+
+rule!("cannot-evict", group: Tuning, level: Warning, category: "memory");
+
+/// Fraction of `maxmemory`. Leaves time to act before writes fail.
+const NEARLY_FULL: f64 = 0.8;
+/// The suggested limit, as a multiple of the memory in use.
+const HEADROOM: f64 = 1.5;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let (used, limit) = node.used_and_max_memory()?;
+    if node.role() != LiveRole::Primary || used < NEARLY_FULL * limit || node.can_evict() {
+        return None;
+    }
+    let title = format!(
+        "{:.0}% of `maxmemory` is in use, and {} cannot make room: writes fail when it is full",
+        100.0 * used / limit,
+        node.eviction_policy()
+    );
+    let declared = node
+        .spec_node
+        .and_then(|declared| declared.setting("maxmemory-policy"))
+        .map(|policy| policy.value.to_string());
+    if let Some(policy) = declared.filter(|policy| policy != node.eviction_policy()) {
+        let help = format!("the spec says {policy}: `cachewright drift` shows how to get there");
+        return Some(node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help));
+    }
+    let setting = if node.is_cache() { "maxmemory-policy" } else { "maxmemory" };
+    let diagnostic = node.diagnostic_at_setting(RULE, setting, title).suggest(
+        "raise the limit if the hosts have the memory",
+        "maxmemory",
+        format!("{}mb", ceil_megabytes(HEADROOM * used)),
+    );
+    Some(if node.is_cache() {
+        diagnostic.suggest("or let this cache evict any key", setting, "allkeys-lru")
+    } else {
+        diagnostic
+    })
+}

@@ -1,0 +1,22 @@
+//! Detects a server close to its connection limit. Cluster bus connections count towards it.
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::rule;
+use crate::{LiveRole, MeasuredNode};
+
+rule!("clients-near-limit", group: Health, level: Warning, category: "connections");
+
+/// Fraction of the limit. One burst of reconnects can use up the rest.
+const NEARLY_FULL: f64 = 0.9;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let help = "find out which clients hold the connections; see `cachewright explain max-clients`";
+    let (clients, limit) =
+        (node.clients()? + node.info_number("cluster_connections").unwrap_or(0.0), node.max_clients()?);
+    let setting = if node.role() == LiveRole::Memcached { "conn-limit" } else { "maxclients" };
+    (clients >= NEARLY_FULL * limit).then(|| {
+        let title = format!("{clients} of {limit} connections are in use: new clients will be refused");
+        node.diagnostic_at_setting(RULE, setting, title).help(help)
+    })
+}

@@ -1,0 +1,16 @@
+//! Detects a server that rejected our own connection because of its connection limit.
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("clients-refused", group: Health, level: Error, category: "connections");
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    (node.error()?.code()? == "max-clients").then(|| {
+        let title = "all connections are in use, and new clients are refused";
+        let help = "`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`";
+        node.diagnostic(RULE, title).help(help)
+    })
+}

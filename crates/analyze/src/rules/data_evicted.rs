@@ -1,0 +1,26 @@
+//! Detects evictions in a deployment whose data cannot be computed again.
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("data-evicted", group: Health, level: Error, category: "memory");
+
+/// Fraction of `maxmemory`. Below it, earlier evictions are over.
+const FULL: f64 = 0.9;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let purpose = node.deployment()?.spec.purpose.filter(|_| !node.is_cache())?;
+    let evicted = node.info_number("evicted_keys").filter(|keys| *keys > 0.0)?;
+    let is_full = node.used_and_max_memory().is_some_and(|(used, limit)| used > FULL * limit);
+    (node.has_grown("evicted_keys") || is_full && node.can_evict()).then(|| {
+        let title = format!(
+            "this {} is losing data: {} has evicted {evicted} keys",
+            purpose.name(),
+            node.eviction_policy()
+        );
+        let help = "raise `maxmemory` if the host has the memory; with `noeviction`, writes fail instead";
+        node.diagnostic_at_setting(RULE, "maxmemory-policy", title).help(help)
+    })
+}

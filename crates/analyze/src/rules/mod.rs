@@ -1,0 +1,88 @@
+//! One file per rule. Its `mod` line here registers it, and its page is `docs/rules/NAME.md`.
+
+mod attacked_server;
+mod big_keys;
+mod busy_script;
+mod cannot_evict;
+mod certificate_expiring;
+mod clients_near_limit;
+mod clients_refused;
+mod cluster_down;
+mod commands_refused;
+mod connection_churn;
+mod data_evicted;
+mod evicted_unread;
+mod fragmented_memory;
+mod hot_keys;
+mod keys_without_ttl;
+mod keyspace_mismatch;
+mod no_primary;
+mod no_quorum;
+mod no_replica;
+mod open_slot;
+mod outgrown_encoding;
+mod primary_down;
+mod replica_lagging;
+mod replication_broken;
+mod resync_loop;
+mod save_failed;
+mod sentinels_apart;
+mod several_primaries;
+mod slow_commands;
+mod still_loading;
+mod undeclared_keys;
+mod unexplained_memory;
+mod unused_memory;
+mod wasted_slabs;
+mod work_dropped;
+mod writes_paused;
+mod writes_refused;
+
+use cachewright_diagnostic::{Diagnostic, Level, Rule, RuleGroup};
+
+use super::MeasuredNode;
+
+const MB: f64 = 1024.0 * 1024.0;
+
+/// A rule with the function that checks it.
+pub(super) struct NodeCheck {
+    pub(super) rule: &'static Rule,
+    category: &'static str,
+    /// Takes a node, and all measured nodes of its deployment.
+    pub(super) run: fn(&MeasuredNode<'_>, &[MeasuredNode<'_>]) -> Option<Diagnostic>,
+}
+
+inventory::collect!(NodeCheck);
+
+/// Declares a file's `RULE` and registers its `check` function. A rule that needs the other nodes of the deployment
+/// passes its function as `check:`.
+macro_rules! rule {
+    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal) => {
+        rule!($name, group: $group, level: $level, category: $category, check: |node, _| check(node));
+    };
+    ($name:literal, group: $group:ident, level: $level:ident, category: $category:literal, check: $run:expr) => {
+        cachewright_diagnostic::declare_rule!(
+            RULE, $name, group: $group, level: $level, enabled: ByDefault, needs: Measurements
+        );
+        inventory::submit!(super::NodeCheck { rule: RULE, category: $category, run: $run });
+    };
+}
+use rule;
+
+/// A rule's `category` in the JSON report.
+pub(crate) fn category(rule: &Rule) -> &'static str {
+    inventory::iter::<NodeCheck>()
+        .find(|check| check.rule == rule)
+        .map_or("configuration", |check| check.category)
+}
+
+/// Whether a diagnostic fails the run. All others are recommendations.
+pub(crate) fn is_problem(rule: &Rule, level: Level) -> bool {
+    level == Level::Error || (level == Level::Warning && rule.group == RuleGroup::Health)
+}
+
+/// Rounds up to whole megabytes.
+#[allow(clippy::cast_possible_truncation, reason = "the value is rounded, and the cast saturates")]
+fn ceil_megabytes(bytes: f64) -> i128 {
+    (bytes / MB).ceil() as i128
+}

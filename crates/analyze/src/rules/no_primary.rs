@@ -1,0 +1,21 @@
+//! Detects a deployment in which every node is either down or a disconnected replica.
+
+use cachewright_diagnostic::Diagnostic;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
+
+fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
+    let all_nodes_measured = node
+        .deployment()
+        .is_some_and(|deployment| deployment.primary_count() == 1 && deployment.nodes.len() == peers.len());
+    let is_disconnected = |peer: &MeasuredNode<'_>| peer.info_field_is("master_link_status", "down");
+    let primary = format!("{}:{}", node.info_field("master_host")?, node.info_field("master_port")?);
+    (all_nodes_measured && peers.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {
+        let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
+        let help = "start it through its `start.sh`, which protects the data of the replicas";
+        node.diagnostic(RULE, title).help(help)
+    })
+}

@@ -1,0 +1,21 @@
+//! Detects a server that rejects commands because it is loading its data.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Error;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("still-loading", group: Health, level: Error, category: "availability");
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let is_loading =
+        node.info_field_is("loading", "1") || node.error().and_then(Error::code) == Some("LOADING");
+    let done =
+        node.info_number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();
+    is_loading.then(|| {
+        let title = format!("it is loading its data{done}, and refuses reads and writes");
+        let help = "wait: a restart would begin again; see `cachewright explain LOADING`";
+        node.diagnostic(RULE, title).help(help)
+    })
+}

@@ -1,0 +1,32 @@
+//! Detects keys that belong to none of a deployment's keyspaces.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::value::format_bytes;
+
+use super::{MB, rule};
+use crate::MeasuredNode;
+
+rule!("undeclared-keys", group: Tuning, level: Warning, category: "keys");
+
+/// Less is not reported, so that a few locks or flags need no keyspace.
+const MIN_BYTES: f64 = MB;
+const MIN_FRACTION: f64 = 0.01;
+const MAX_NAMED: usize = 3;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let usage = node.key_usage.as_ref().filter(|_| !node.keyspaces.is_empty())?;
+    let undeclared = || usage.rows.iter().filter(|row| row.keyspace.is_none());
+    let bytes: f64 = undeclared().map(|row| row.tally.bytes).sum();
+    (bytes >= MIN_BYTES.max(MIN_FRACTION * usage.key_bytes())).then(|| {
+        let largest = undeclared()
+            .take(MAX_NAMED)
+            .map(|row| format!("`{}` ({})", row.pattern, format_bytes(row.tally.bytes)));
+        let title = format!(
+            "{} of keys are in no keyspace: {}",
+            format_bytes(bytes),
+            largest.collect::<Vec<_>>().join(", ")
+        );
+        node.diagnostic(RULE, title)
+            .help("find out what writes them; declare them under [keyspaces] if they are needed")
+    })
+}

@@ -1,0 +1,45 @@
+//! Detects memcached memory that is lost to chunk rounding, or stuck in slab classes that do not need it.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_servers::value::format_bytes;
+
+use super::rule;
+use crate::MeasuredNode;
+
+rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
+
+/// Fraction of the memory limit. The default growth factor of 1.25 wastes about a tenth.
+const MIN_WASTED_FRACTION: f64 = 0.15;
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let bytes = |chunks: &str| -> f64 {
+        let classes = node.info_fields().filter_map(|(name, _)| name.strip_suffix(":chunk_size"));
+        classes
+            .filter_map(|class| {
+                Some(
+                    node.info_number(&format!("{class}:chunk_size"))?
+                        * node.info_number(&format!("{class}:{chunks}"))?,
+                )
+            })
+            .sum()
+    };
+    let (rounding, free) = (bytes("used_chunks") - node.info_number("bytes")?, bytes("free_chunks"));
+    let threshold = MIN_WASTED_FRACTION * node.info_number("limit_maxbytes")?;
+    if rounding >= threshold {
+        let title =
+            format!("{} are lost because items are smaller than their chunks", format_bytes(rounding));
+        return Some(node.diagnostic_at_setting(RULE, "slab-growth-factor", title).suggest(
+            "use finer chunk sizes from the next restart, which empties the cache",
+            "slab-growth-factor",
+            "1.15",
+        ));
+    }
+    (free >= threshold && node.rate_per_second("evictions")? > 0.0).then(|| {
+        let title = format!("it evicts items while {} are free in slabs for other sizes", format_bytes(free));
+        node.diagnostic_at_setting(RULE, "slab_automove", title).suggest(
+            "if this lasts, let it move pages between slabs",
+            "slab_automove",
+            1,
+        )
+    })
+}

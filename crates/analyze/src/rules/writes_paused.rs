@@ -1,0 +1,61 @@
+//! Detects a primary whose writes wait because of `CLIENT PAUSE`.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Reading;
+
+use super::rule;
+use crate::node::number;
+use crate::{LiveRole, MeasuredNode};
+
+rule!("writes-paused", group: Health, level: Error, category: "availability");
+
+/// Commands that block a client until a key changes.
+const BLOCKING_ON_KEYS: [&str; 10] = [
+    "blmove",
+    "blmpop",
+    "blpop",
+    "brpop",
+    "brpoplpush",
+    "bzmpop",
+    "bzpopmax",
+    "bzpopmin",
+    "xread",
+    "xreadgroup",
+];
+
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let throughout = |holds: fn(&Reading) -> bool| holds(&node.first_reading) && holds(&node.last_reading);
+    // Valkey reports it from 8.1 on. Elsewhere, it only shows in clients that wait for no other reason.
+    let (is_paused, title) = if node.info_field("paused_actions").is_some() {
+        (throughout(reports_pause), "writes are paused")
+    } else {
+        let has_no_writes = node.rate_per_second("rdb_changes_since_last_save") == Some(0.0);
+        (
+            has_no_writes && throughout(has_waiting_clients),
+            "writes seem to be paused: clients wait, and none has written",
+        )
+    };
+    let help = "a switch of the primary pauses them for seconds; if none is running, `CLIENT UNPAUSE` ends the pause";
+    (is_paused && node.role() == LiveRole::Primary).then(|| node.diagnostic(RULE, title).help(help))
+}
+
+fn reports_pause(reading: &Reading) -> bool {
+    let actions = reading.state.info_fields().and_then(|fields| fields.get("paused_actions"));
+    actions.is_some_and(|actions| actions != "none")
+}
+
+/// Whether clients are blocked, but neither on keys nor on replicas.
+fn has_waiting_clients(reading: &Reading) -> bool {
+    let has_run = |command: &str| {
+        reading.state.info_fields().is_some_and(|fields| fields.contains_key(&format!("cmdstat_{command}")))
+    };
+    // Only 7.2 and later count the keys.
+    let waits_for_keys = number(reading, "total_blocking_keys")
+        .map_or_else(|| BLOCKING_ON_KEYS.into_iter().any(has_run), |keys| keys > 0.0);
+    let was_paused = has_run("client|pause") || has_run("client");
+    number(reading, "blocked_clients") > Some(0.0)
+        && was_paused
+        && !waits_for_keys
+        && !has_run("wait")
+        && !has_run("waitaof")
+}

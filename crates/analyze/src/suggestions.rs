@@ -1,0 +1,72 @@
+//! Withholds suggested settings that `check` would report in the spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Level, Literal, Suggestion};
+use cachewright_lint::{apply_lints, check};
+use cachewright_model::spec::Date;
+use cachewright_model::{AnyNode, Model, NodeGroup, Origin, Setting, SettingValue};
+use cachewright_servers::value::validate_directive;
+
+use super::NodeAnalysis;
+
+/// Replaces each such suggestion for the nodes of a deployment with the reason against it.
+pub(super) fn withhold_conflicting(nodes: &mut [NodeAnalysis<'_>], model: &Model, today: Date) {
+    // A check of the whole spec for each node would be too slow, and the nodes get nearly the same values.
+    let mut conflicts = BTreeMap::new();
+    for analysis in nodes {
+        let Some(node) = analysis.node.spec_node else { continue };
+        for help in analysis.diagnostics.iter_mut().flat_map(|diagnostic| &mut diagnostic.help) {
+            let Some(Suggestion::Set { name, value }) = &help.suggestion else { continue };
+            let conflict =
+                conflicts.entry(name.clone()).or_insert_with(|| conflict(model, node, name, value, today));
+            if let Some(conflict) = conflict {
+                *help = format!("another `{name}` would help, but then {conflict}").into();
+            }
+        }
+    }
+}
+
+/// The first new error or warning if the deployment of `node` had this setting.
+fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today: Date) -> Option<String> {
+    let (group, argument) = (
+        node.group_name(),
+        match value {
+            Literal::Bool(is_on) => if *is_on { "yes" } else { "no" }.to_owned(),
+            Literal::Integer(number) => number.to_string(),
+            Literal::Text(text) => text.clone(),
+            Literal::Lines(_) => return None,
+        },
+    );
+    let (name, directive, value) = if let AnyNode::Server(deployment, _) = node {
+        let (directive, name) = NodeGroup::from_deployment(deployment).lookup_directive(name)?;
+        let validation = validate_directive(directive, &[argument], &deployment.target);
+        let Some(value) = validation.value() else { return Some("this build does not start".to_owned()) };
+        (name, Some(directive), SettingValue::Value(value.clone()))
+    } else {
+        (name, None, SettingValue::Lines(vec![vec![argument]]))
+    };
+    let origin = Origin::Deployment(group.span);
+    let setting =
+        Setting { name: name.to_owned(), directive, value, origin, value_span: None, overridden: Vec::new() };
+    let mut changed = model.clone();
+    let redis = changed.deployments.iter_mut().map(|deployment| (&deployment.name, &mut deployment.nodes));
+    let memcached = changed.memcached.iter_mut().map(|deployment| (&deployment.name, &mut deployment.nodes));
+    for node in
+        redis.chain(memcached).filter(|(name, _)| name.value == group.value).flat_map(|(_, nodes)| nodes)
+    {
+        node.overrides.set(setting.clone());
+    }
+    let known: BTreeSet<_> =
+        findings(model, today).into_iter().map(|finding| (finding.rule, finding.owner)).collect();
+    let new = findings(&changed, today)
+        .into_iter()
+        .find(|finding| !known.contains(&(finding.rule, finding.owner.clone())))?;
+    Some(format!("{} [{}]", new.title, new.rule.name))
+}
+
+fn findings(model: &Model, today: Date) -> Vec<Diagnostic> {
+    let mut diagnostics = check(model);
+    apply_lints(model, today, &mut diagnostics);
+    diagnostics.iter().filter(|finding| finding.level <= Level::Warning).cloned().collect()
+}

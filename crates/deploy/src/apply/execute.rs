@@ -1,0 +1,443 @@
+//! Carries out one step.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use cachewright_live::memcached::MemcachedClient;
+use cachewright_live::redis::RedisClient;
+use cachewright_live::{ClientError, Timeouts};
+use cachewright_model::{AnyNode, Deployment, Topology};
+use cachewright_render::{meet_address, sha256_hex};
+use cachewright_servers::text::conf::write_directive;
+
+use super::fleet::{Fleet, in_parallel};
+use super::host::{Host, HostError};
+use super::node::DeclaredNode;
+use crate::change::{Risk, ServerCommand, monitor_commands};
+use crate::plan::{Group, GroupKind, Member, Operation, RestartReason, Step, UnitState};
+
+/// Longer than the timeout of `MIGRATE`, and than a server's wait for its replicas in `CLUSTER SETSLOT`.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
+const MAX_INTRODUCTIONS: usize = 16;
+/// The settings from which `start.sh` learns where the data of a server is.
+const DATA_SETTINGS: [&str; 7] = [
+    "appenddirname",
+    "appendfilename",
+    "appendonly",
+    "cluster-config-file",
+    "databases",
+    "dbfilename",
+    "save",
+];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StepError {
+    #[error(transparent)]
+    Host(#[from] HostError),
+    #[error(transparent)]
+    Server(#[from] ClientError),
+    #[error("{0} is not connected")]
+    NotConnected(String),
+    #[error("the secret {0} is missing")]
+    MissingSecret(String),
+    #[error("{0} did not catch up in time, so the roles are unchanged")]
+    SwitchoverAborted(String),
+    #[error("the sentinels have not accepted {0} as the primary yet")]
+    NotAnnounced(String),
+}
+
+type Words = Vec<Vec<u8>>;
+
+pub(super) fn words(words: &[&str]) -> Words {
+    words.iter().map(|word| word.as_bytes().to_vec()).collect()
+}
+
+impl<'a> Fleet<'a> {
+    pub(super) fn execute(&self, step: &Step) -> Result<(), StepError> {
+        let Some(group) = self.group(&step.group) else { return Ok(()) };
+        match &step.operation {
+            Operation::Install => self.install(&group.name, &step.nodes),
+            Operation::Monitor { primary } => self.monitor(group, &step.nodes, primary),
+            operation => step.nodes.iter().try_for_each(|name| self.execute_on(group, name, operation)),
+        }
+    }
+
+    fn on_host(&self, group: &str, name: &str) -> Result<(&DeclaredNode<'a>, &dyn Host), StepError> {
+        let found = self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)));
+        found.ok_or_else(|| StepError::NotConnected(name.to_owned()))
+    }
+
+    fn install(&self, group: &str, names: &[String]) -> Result<(), StepError> {
+        let job = |name: &String| Ok((self.on_host(group, name)?, self.is_own_process(group, name)));
+        let jobs = names.iter().map(job).collect::<Result<Vec<_>, StepError>>()?;
+        let results = in_parallel(&jobs, self.access.concurrency, |((node, host), enable)| {
+            node.install(*host, *enable)
+        });
+        Ok(results.into_iter().collect::<Result<(), _>>()?)
+    }
+
+    fn execute_on(&self, group: &Group, name: &str, operation: &Operation) -> Result<(), StepError> {
+        let send = |command: &[&str]| Ok(self.client(&group.name, name)?.command(command).map(drop)?);
+        let on_host = || self.on_host(&group.name, name);
+        match operation {
+            Operation::Manual(_) | Operation::Wait | Operation::Install | Operation::Monitor { .. } => Ok(()),
+            Operation::Configure(updates) => {
+                let (node, host) = on_host()?;
+                self.configure(node, host, updates.iter().flat_map(|update| &update.commands))
+            }
+            Operation::SetPriority(priority) => self.set_priority(group, name, *priority),
+            Operation::Start => on_host().and_then(|(node, host)| self.start(node, host, None)),
+            Operation::Restart(reasons) => {
+                let (node, host) = on_host()?;
+                node.check_start(host, self.seed(node).as_deref())?;
+                node.renew_at_next_start(host)?;
+                self.start(node, host, replaced_unit(reasons))
+            }
+            Operation::Remove => match self.leftovers.get(&(group.name.clone(), name.to_owned())) {
+                Some((host, unit)) => Ok(host.remove(unit)?),
+                None => Err(StepError::NotConnected(name.to_owned())),
+            },
+            Operation::SwitchOver { from, is_temporary } => {
+                self.switch_over(group, from, name, *is_temporary)
+            }
+            Operation::Announce => self.announce(group, name),
+            Operation::Promote => {
+                self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", "NO", "ONE"])])
+            }
+            Operation::Replicate { primary } if group.is_cluster() => {
+                send(&["CLUSTER", "REPLICATE", node_id(group, primary)?])
+            }
+            Operation::Replicate { primary } => self.replicate(group, name, primary),
+            Operation::SaveRole => self.send_and_save(&group.name, name, Vec::new()),
+            Operation::ResetSentinel => {
+                let (mut sentinel, master_name) = self.sentinel(group, name)?;
+                Ok(sentinel.command(&["SENTINEL", "RESET", master_name]).map(drop)?)
+            }
+            Operation::Meet => self.meet(group, name),
+            Operation::AssignSlots(slots) => {
+                let slots: Vec<String> = slots.iter().map(|slot| slot.to_string()).collect();
+                send(
+                    &["CLUSTER", "ADDSLOTS"]
+                        .into_iter()
+                        .chain(slots.iter().map(String::as_str))
+                        .collect::<Vec<_>>(),
+                )
+            }
+            Operation::MoveSlots { from, slots } => self.move_slots(group, from, name, slots),
+            Operation::Detach => send(&["CLUSTER", "RESET", "SOFT"]),
+            Operation::Forget => self.forget(group, name),
+        }
+    }
+
+    pub(super) fn client(&self, group: &str, name: &str) -> Result<RedisClient, StepError> {
+        let options = self
+            .connections
+            .get(&(group.to_owned(), name.to_owned()))
+            .ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        let mut client =
+            RedisClient::open(options.clone(), Timeouts { reply: REPLY_TIMEOUT, ..self.access.timeouts })?;
+        // The name only matters to `claim`, and `CLIENT` may be disabled.
+        let _ = client.command(&["CLIENT", "SETNAME", &Self::client_name()]);
+        Ok(client)
+    }
+
+    /// A connection to a watcher of a deployment, and its name for that deployment.
+    pub(super) fn sentinel(&self, group: &Group, name: &str) -> Result<(RedisClient, &'a str), StepError> {
+        let (set, master_name) = Group::monitor(self.model, &group.name)
+            .ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        Ok((self.client(&set, name)?, master_name))
+    }
+
+    fn is_own_process(&self, group: &str, name: &str) -> bool {
+        let server = self.observed(group, name).filter(|server| server.node.is_some());
+        server.and_then(|server| server.on_host.as_ref()).is_some_and(|host| host.unit == UnitState::Active)
+    }
+
+    /// Sends commands and `CONFIG REWRITE` at once, so that the server runs all of them even if we are killed.
+    pub(super) fn send_and_save(
+        &self,
+        group: &str,
+        name: &str,
+        mut commands: Vec<Words>,
+    ) -> Result<(), StepError> {
+        let (mut client, rewrite) = (self.client(group, name)?, words(&["CONFIG", "REWRITE"]));
+        if self.is_own_process(group, name) {
+            commands.push(rewrite);
+            return Ok(client.pipeline(commands).map(drop)?);
+        }
+        client.pipeline(commands)?;
+        // Somebody else's file may be read-only, or not exist.
+        let _ = client.command(&rewrite);
+        Ok(())
+    }
+
+    fn configure<'c>(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        commands: impl Iterator<Item = &'c ServerCommand>,
+    ) -> Result<(), StepError> {
+        let (group, name) = (node.node.group_dir(), &node.node.id().0);
+        if matches!(node.node, AnyNode::Memcached(..)) {
+            let options = self
+                .connections
+                .get(&(group, name.clone()))
+                .ok_or_else(|| StepError::NotConnected(name.clone()))?;
+            let mut client = MemcachedClient::open(options)?;
+            return commands
+                .into_iter()
+                .try_for_each(|command| Ok(client.command(&command.args.join(" ")).map(drop)?));
+        }
+        let commands = commands.map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+        node.renew_at_next_start(host)?;
+        self.send_and_save(&group, name, commands)
+    }
+
+    pub(super) fn set_priority(&self, group: &Group, name: &str, priority: u32) -> Result<(), StepError> {
+        self.send_and_save(
+            &group.name,
+            name,
+            vec![words(&["CONFIG", "SET", "replica-priority", &priority.to_string()])],
+        )
+    }
+
+    pub(super) fn deployment(&self, group: &str) -> Option<&'a Deployment> {
+        self.model.deployments.iter().find(|deployment| deployment.name.value == group)
+    }
+
+    /// Where replicas and sentinels reach a server.
+    pub(super) fn replication_address(
+        &self,
+        group: &Group,
+        name: &str,
+    ) -> Result<(String, String), StepError> {
+        let address = self.observed(&group.name, name).zip(self.deployment(&group.name)).and_then(
+            |(server, deployment)| {
+                let port = match server.node {
+                    Some(node) => deployment.replication_port(node.node()),
+                    None if deployment.tls.is_some_and(|tls| tls.replication) => *server.ports.last()?,
+                    None => *server.ports.first()?,
+                };
+                Some((server.hosts.first()?.clone(), port.to_string()))
+            },
+        );
+        address.ok_or_else(|| StepError::NotConnected(name.to_owned()))
+    }
+
+    pub(super) fn replicate(&self, group: &Group, name: &str, primary: &str) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, primary)?;
+        self.send_and_save(&group.name, name, vec![words(&["REPLICAOF", &host, &port])])
+    }
+
+    /// The working file for a node's first start under its unit. It has what only the running servers know.
+    pub(super) fn seed(&self, node: &DeclaredNode<'_>) -> Option<String> {
+        let server = self.observed(&node.node.group_dir(), &node.node.id().0)?;
+        let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
+        let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
+        if on_host.foreign_unit.is_some() {
+            if let AnyNode::Sentinel(..) = node.node {
+                return String::from_utf8(node.read(server.field("config_file")?)?).ok();
+            }
+            let line = |name: &&str| match server.setting(name)? {
+                value if *name == "save" && !value.is_empty() => Some(format!("save {value}\n")),
+                value => Some(write_directive(name, &[value]).ok()? + "\n"),
+            };
+            let role = server
+                .upstream()
+                .filter(|_| !group.is_cluster())
+                .map(|(host, port)| format!("replicaof {host} {port}\n"));
+            return Some(DATA_SETTINGS.iter().filter_map(line).chain(role).collect());
+        }
+        match node.node {
+            _ if !on_host.is_new => None,
+            AnyNode::Sentinel(set, _) => {
+                let lines = self.model.monitored_deployments(set).filter_map(|(deployment, _, monitor)| {
+                    let (host, port) = primary_of(self.group(&deployment.name)?)?;
+                    Some(format!(
+                        "sentinel monitor {} {host} {port} {}\n",
+                        monitor.master_name, monitor.quorum.value
+                    ))
+                });
+                Some(lines.collect::<String>()).filter(|text| !text.is_empty())
+            }
+            _ => primary_of(group).map(|(host, port)| format!("replicaof {host} {port}\n")),
+        }
+    }
+
+    fn start(
+        &self,
+        node: &DeclaredNode<'_>,
+        host: &dyn Host,
+        replaces: Option<&str>,
+    ) -> Result<(), StepError> {
+        let (group, name) = (node.node.group_dir(), &node.node.id().0);
+        let own_file = self.observed(&group, name).and_then(|server| server.field("config_file"));
+        if replaces.is_some() && matches!(node.node, AnyNode::Server(..)) {
+            self.send_and_save(&group, name, Vec::new())?;
+        }
+        if let Some(seed) = self.seed(node).filter(|_| own_file != node.layout.working_file().as_deref()) {
+            node.seed(host, &seed)?;
+        }
+        Ok(host.start(&node.layout.unit, replaces)?)
+    }
+
+    /// Starts the node of a failed restart as it was, unless the new server may have changed its data files. Returns
+    /// whether it did.
+    pub(super) fn roll_back(&self, step: &Step) -> Result<bool, HostError> {
+        let (Operation::Restart(reasons), Some(node)) =
+            (&step.operation, self.declared(&step.group, &step.nodes[0]))
+        else {
+            return Ok(false);
+        };
+        let has_risk = |risk| step.risks.iter().any(|warning| warning.risk == risk);
+        let Some(host) = node.host.as_deref().filter(|_| !has_risk(Risk::Irreversible)) else {
+            return Ok(false);
+        };
+        match replaced_unit(reasons) {
+            // `start.sh` renames data files, and the old unit would not rename them back.
+            Some(_) if has_risk(Risk::DataLoss) => Ok(false),
+            Some(old) => host.start(old, Some(&node.layout.unit)).map(|()| true),
+            None if node.restore(host)? => host.start(&node.layout.unit, None).map(|()| true),
+            None => Ok(false),
+        }
+    }
+
+    pub(super) fn log(&self, group: &str, name: &str) -> String {
+        let log =
+            self.declared(group, name).and_then(|node| Some(node.host.as_ref()?.log(&node.layout.unit)));
+        self.redact(&log.unwrap_or_default())
+    }
+
+    /// All sentinels forget the old address first. Otherwise one with a higher epoch would spread it again.
+    fn monitor(&self, group: &Group, watchers: &[String], primary: &str) -> Result<(), StepError> {
+        let (host, port) = self.replication_address(group, primary)?;
+        for watcher in
+            group.watchers.iter().filter(|watcher| watchers.contains(&watcher.name) && watcher.view.is_some())
+        {
+            let (mut sentinel, master_name) = self.sentinel(group, &watcher.name)?;
+            sentinel.command(&["SENTINEL", "REMOVE", master_name])?;
+        }
+        let set = Group::monitor(self.model, &group.name).map(|(set, _)| set).unwrap_or_default();
+        for node in watchers.iter().filter_map(|name| self.declared(&set, name)) {
+            if let (AnyNode::Sentinel(sentinels, sentinel), Some(Topology::Sentinel { monitor, .. })) =
+                (node.node, self.deployment(&group.name).map(|deployment| &deployment.topology))
+            {
+                let commands = monitor_commands(sentinels, sentinel, monitor, &host, &port);
+                let commands: Vec<Words> =
+                    commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+                self.client(&set, &sentinel.id.0)?.pipeline(commands)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.
+    pub(super) fn cluster_address(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
+        let server =
+            self.observed(&group.name, name).ok_or_else(|| StepError::NotConnected(name.to_owned()))?;
+        let declared = server
+            .node
+            .zip(self.deployment(&group.name))
+            .map(|(node, deployment)| meet_address(deployment, node.node()));
+        let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
+        let ip = announced
+            .into_iter()
+            .chain(&server.hosts)
+            .find(|host| host.parse::<IpAddr>().is_ok())
+            .unwrap_or(&server.hosts[0]);
+        let ports = declared.as_ref().map_or([server.ports.last().copied(), None], |declared| {
+            [Some(declared.port), declared.bus_port]
+        });
+        Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())
+    }
+
+    fn meet(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let Some((seed, GroupKind::Cluster(_))) = group.seed().map(|seed| (seed, &group.kind)) else {
+            return Ok(());
+        };
+        let position = group.members.iter().position(|member| member.name == name).unwrap_or_default();
+        let views = group
+            .members
+            .iter()
+            .filter_map(|member| member.cluster.as_ref())
+            .flat_map(|cluster| cluster.view.values());
+        let epoch = views.map(|peer| peer.epoch).max().unwrap_or_default() + position as u64 + 1;
+        // Equal epochs take seconds to resolve. A node that has one refuses this, and keeps it.
+        let _ = self.client(&group.name, name)?.command(&["CLUSTER", "SET-CONFIG-EPOCH", &epoch.to_string()]);
+        let command = self.meet_command(group, name)?;
+        // A node that has just got its epoch must not meet others that still need theirs.
+        let is_ready = |(index, member): &(usize, &Member)| {
+            member.name != name && (*index < position || seed.knows(member))
+        };
+        let others = group.members.iter().enumerate().filter(is_ready).map(|(_, member)| member);
+        for member in others
+            .filter(|member| member.is_running() && member.is_declared || member.name == seed.name)
+            .take(MAX_INTRODUCTIONS)
+        {
+            self.client(&group.name, &member.name)?.command(&command)?;
+        }
+        Ok(())
+    }
+
+    /// A node may take half of `cluster-node-timeout` to tell another about its role and slots. A `MEET` does so at once.
+    pub(super) fn hasten_gossip(&self, group: &str, name: &str) -> Result<(), StepError> {
+        let Some((group, member)) = self.group(group).and_then(|group| Some((group, group.member(name)?)))
+        else {
+            return Ok(());
+        };
+        let peers =
+            group.running().filter(|peer| peer.name != name && peer.knows(member) && member.knows(peer));
+        let commands =
+            peers.map(|peer| self.meet_command(group, &peer.name)).collect::<Result<Vec<_>, _>>()?;
+        Ok(self.client(&group.name, name)?.pipeline(commands).map(drop)?)
+    }
+
+    fn meet_command(&self, group: &Group, name: &str) -> Result<Vec<String>, StepError> {
+        Ok([vec!["CLUSTER".to_owned(), "MEET".to_owned()], self.cluster_address(group, name)?].concat())
+    }
+
+    /// The reset comes first: afterwards the others would never notice it again, and we would not find it.
+    fn forget(&self, group: &Group, name: &str) -> Result<(), StepError> {
+        let (id, Some(member)) = (node_id(group, name)?, group.member(name)) else { return Ok(()) };
+        if member.is_running() && member.knows(member) {
+            self.client(&group.name, name)?.command(&["CLUSTER", "RESET", "HARD"])?;
+        }
+        for other in group.running().filter(|other| other.name != name && other.knows(member)) {
+            match self.client(&group.name, &other.name)?.command(&["CLUSTER", "FORGET", id]) {
+                // Since 7.2, nodes tell each other what to forget.
+                Err(ClientError::Rejected(reply)) if reply.starts_with("Unknown node") => {}
+                result => _ = result?,
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn node_id<'g>(group: &'g Group, name: &str) -> Result<&'g str, StepError> {
+    let state = group.member(name).and_then(|member| member.cluster.as_ref());
+    state.map(|state| state.id.as_str()).ok_or_else(|| StepError::NotConnected(name.to_owned()))
+}
+
+fn replaced_unit(reasons: &[RestartReason]) -> Option<&str> {
+    reasons.iter().find_map(|reason| {
+        if let RestartReason::Takeover(unit) = reason { Some(unit.as_str()) } else { None }
+    })
+}
+
+/// Users get the hash of a password, so that it never reaches the server's slow log.
+fn with_password(node: &DeclaredNode<'_>, command: &ServerCommand) -> Result<Words, StepError> {
+    let mut words: Words = command.args.iter().map(|arg| arg.as_bytes().to_vec()).collect();
+    if let Some(password) = &command.password {
+        let secret = node
+            .secrets
+            .wanted
+            .get(&password.reference)
+            .ok_or_else(|| StepError::MissingSecret(password.reference.to_string()))?;
+        words.push(match password.prefix {
+            ">" => format!("#{}", sha256_hex(&secret.0)).into_bytes(),
+            prefix => [prefix.as_bytes(), &secret.0].concat(),
+        });
+    }
+    Ok(words)
+}

@@ -1,0 +1,97 @@
+//! The machines that servers run on: real hosts over ssh, or this one.
+
+pub(crate) mod process;
+pub mod ssh;
+
+use std::path::PathBuf;
+
+use cachewright_live::Address;
+use cachewright_model::Service;
+
+use crate::plan::UnitState;
+
+/// Opens the host with a name and an address in the spec. The flag is whether it may ask for a password or a host key.
+pub type Connector<'a> = dyn Fn(&str, &str, bool) -> Result<Box<dyn Host>, HostError> + 'a;
+
+/// An open host holds the spec's lock on its machine.
+///
+/// Whatever is in a data directory is read and written as the service's user, so that a compromised server cannot use a
+/// symbolic link to reach the files of root.
+pub trait Host: Send + Sync {
+    /// Runs a program as the service's user, and returns its output. The arguments must not hold secrets.
+    fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError>;
+    /// `None` for each file that the service's user cannot read.
+    fn read(&self, service: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError>;
+    /// Writes files as the service's user, and creates their directory for it if necessary.
+    fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
+    /// Writes files that the service's group may read. Each is replaced atomically.
+    fn install(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError>;
+
+    fn unit_path(&self, unit: &str) -> String;
+    /// Where the kernel settings go, if the host takes them.
+    fn sysctl_path(&self) -> Option<String>;
+    /// The names and texts of all units with `X-Cachewright=`.
+    fn rendered_units(&self) -> Result<Vec<(String, String)>, HostError>;
+    fn unit(&self, unit: &str) -> Result<Unit, HostError>;
+    /// Loads an installed unit and the kernel settings.
+    fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError>;
+    /// Enables and starts or restarts a unit, after stopping and disabling `replaces`. Does not wait for the start.
+    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError>;
+    /// Stops, disables and deletes a unit.
+    fn remove(&self, unit: &str) -> Result<(), HostError>;
+    /// The last lines of a unit's log.
+    fn log(&self, unit: &str) -> String;
+
+    /// The unit whose main process this is.
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError>;
+
+    /// The secrets that a unit gets from its drop-ins.
+    fn provided_secrets(&self, _unit: &str) -> Result<ProvidedSecrets, HostError> {
+        Ok(ProvidedSecrets::default())
+    }
+
+    /// The IP addresses of a host name.
+    fn resolve(&self, _name: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// A Unix socket that leads through the host to an address. `None` to connect directly.
+    fn tunnel(&self, _address: &Address) -> Result<Option<PathBuf>, HostError> {
+        Ok(None)
+    }
+}
+
+#[derive(Clone)]
+pub struct HostFile {
+    pub path: String,
+    pub mode: u32,
+    pub bytes: Vec<u8>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Unit {
+    pub state: UnitState,
+    pub is_enabled: bool,
+    pub needs_reload: bool,
+    pub stamp: Option<String>,
+    pub open_files_limit: Option<u64>,
+}
+
+#[derive(Default)]
+pub struct ProvidedSecrets {
+    /// A file that `start.sh` reads instead of the one in the data directory.
+    pub secrets_file: Option<Vec<u8>>,
+    /// The concatenated `EnvironmentFile=`s.
+    pub environment: Vec<u8>,
+}
+
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum HostError {
+    #[error("{0}")]
+    Unreachable(String),
+    #[error("another run of cachewright is changing this spec's servers: {0}")]
+    Locked(String),
+    /// Holds the output of the command.
+    #[error("{0}")]
+    Failed(String),
+}

@@ -1,0 +1,204 @@
+//! A host on this machine, without root. It starts the commands of the rendered units as plain processes.
+
+use std::fs::{self, DirBuilder, File};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use cachewright_model::Service;
+use cachewright_scan::files::write_atomic;
+use cachewright_servers::text::conf::split_args;
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+
+use super::{Host, HostError, HostFile, Unit};
+use crate::plan::UnitState;
+
+/// Arguments: the file for the process ID, the stamp, the command that prepares the start, and the server's command.
+const LAUNCHER: &str = r#"echo "$$ $2" >"$1" && "$3" && shift 3 && exec "$@""#;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// A server ignores SIGTERM while it writes its first AOF or cannot save.
+const SIGNAL_INTERVAL: Duration = Duration::from_secs(1);
+const STOP_TIMEOUT: Duration = Duration::from_mins(1);
+const LOG_LINES: usize = 12;
+
+/// For each unit, `dir` has `UNIT`, `UNIT.log`, and `UNIT.pid`, on which the running process holds a lock.
+pub(crate) struct ProcessHost {
+    pub dir: PathBuf,
+}
+
+impl From<io::Error> for HostError {
+    fn from(error: io::Error) -> Self {
+        HostError::Failed(cachewright_diagnostic::io_error_message(&error))
+    }
+}
+
+/// The user's environment may have real secrets, which `start.sh` would prefer.
+fn clean_command(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command
+        .env_clear()
+        .envs(std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "LD_LIBRARY_PATH"))
+        .current_dir("/");
+    command
+}
+
+/// The words of a command in a unit.
+fn command_line(unit_text: &str, key: &str) -> Vec<String> {
+    let line = unit_text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+    let words = line.and_then(|line| split_args(line.as_bytes(), 0).ok()).unwrap_or_default();
+    words.iter().map(|word| word.to_string_lossy().replace("%%", "%").replace("$$", "$")).collect()
+}
+
+impl ProcessHost {
+    fn file(&self, unit: &str, extension: &str) -> PathBuf {
+        self.dir.join(format!("{unit}.{extension}"))
+    }
+
+    /// The lock outlives neither the process nor a reboot, so a stale process ID is never used.
+    fn is_running(&self, unit: &str) -> bool {
+        File::open(self.file(unit, "pid")).is_ok_and(|file| file.try_lock_shared().is_err())
+    }
+
+    /// The process ID and the stamp.
+    fn process(&self, unit: &str) -> Option<(Pid, String)> {
+        let text = fs::read_to_string(self.file(unit, "pid")).ok()?;
+        let (pid, stamp) = text.strip_suffix('\n')?.split_once(' ')?;
+        Some((Pid::from_raw(pid.parse().ok()?)?, stamp.to_owned()))
+    }
+
+    fn stop_with(&self, unit: &str, signal: impl Fn(Pid) -> rustix::io::Result<()>) -> Result<(), HostError> {
+        let (start, mut next_signal) = (Instant::now(), Duration::ZERO);
+        while self.is_running(unit) {
+            if start.elapsed() > STOP_TIMEOUT {
+                return Err(HostError::Failed(format!("{unit} does not stop:\n{}", self.log(unit))));
+            }
+            if let Some((pid, _)) = self.process(unit).filter(|_| start.elapsed() >= next_signal) {
+                // It may have just exited.
+                let _ = signal(pid);
+                next_signal += SIGNAL_INTERVAL;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn stop(&self, unit: &str) -> Result<(), HostError> {
+        self.stop_with(unit, |pid| kill_process(pid, Signal::TERM))
+    }
+
+    /// Kills all servers without letting them save, and returns how many were running.
+    pub(crate) fn kill_all(&self) -> Result<usize, HostError> {
+        let mut units = self.rendered_units()?;
+        units.retain(|(unit, _)| self.is_running(unit));
+        units
+            .iter()
+            .try_for_each(|(unit, _)| self.stop_with(unit, |pid| kill_process_group(pid, Signal::KILL)))?;
+        Ok(units.len())
+    }
+}
+
+impl Host for ProcessHost {
+    fn run(&self, _: &Service, args: &[&str]) -> Result<String, HostError> {
+        let output = clean_command(args[0]).args(&args[1..]).stdin(Stdio::null()).output()?;
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim().to_owned();
+        if output.status.success() { Ok(text) } else { Err(HostError::Failed(text)) }
+    }
+
+    fn read(&self, _: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError> {
+        Ok(paths.iter().map(|path| fs::read(path).ok()).collect())
+    }
+
+    fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        self.install(service, files)
+    }
+
+    fn install(&self, _: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        files.iter().try_for_each(|file| {
+            let path = Path::new(&file.path);
+            DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(path))?;
+            write_atomic(path, &file.bytes, file.mode).map_err(HostError::Failed)
+        })
+    }
+
+    fn unit_path(&self, unit: &str) -> String {
+        self.dir.join(unit).to_string_lossy().into_owned()
+    }
+
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
+        let has_pid = |unit: &String| {
+            self.process(unit).is_some_and(|(own, _)| own.as_raw_nonzero().to_string() == pid)
+        };
+        Ok(self
+            .rendered_units()?
+            .into_iter()
+            .map(|(unit, _)| unit)
+            .find(|unit| self.is_running(unit) && has_pid(unit)))
+    }
+
+    fn sysctl_path(&self) -> Option<String> {
+        None
+    }
+
+    fn rendered_units(&self) -> Result<Vec<(String, String)>, HostError> {
+        let names = fs::read_dir(&self.dir)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(|entry| entry.file_name().into_string().ok());
+        names
+            .filter(|name| name.ends_with(".service"))
+            .map(|name| Ok((name.clone(), fs::read_to_string(self.dir.join(name))?)))
+            .collect()
+    }
+
+    fn unit(&self, unit: &str) -> Result<Unit, HostError> {
+        let (is_running, stamp) = (self.is_running(unit), self.process(unit).map(|(_, stamp)| stamp));
+        let state = match (is_running, &stamp) {
+            (false, _) => UnitState::Stopped,
+            (true, None) => UnitState::Changing,
+            (true, Some(_)) => UnitState::Active,
+        };
+        Ok(Unit { state, stamp, is_enabled: true, ..Unit::default() })
+    }
+
+    fn reload(&self, _: &str, _: bool) -> Result<(), HostError> {
+        Ok(())
+    }
+
+    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError> {
+        replaces.into_iter().chain([unit]).try_for_each(|unit| self.stop(unit))?;
+        let text = fs::read_to_string(self.dir.join(unit))?;
+        // `ExecStartPost=-+/bin/ln -sfn STAMP PATH`
+        let stamp = command_line(&text, "ExecStartPost").into_iter().nth(2).unwrap_or_default();
+        let prepare = command_line(&text, "ExecStartPre").pop().unwrap_or_else(|| "true".to_owned());
+        let lock = File::create(self.file(unit, "pid"))?;
+        lock.lock()?;
+        let log = File::options().create(true).append(true).open(self.file(unit, "log"))?;
+        let mut child = clean_command("sh")
+            .args(["-c", LAUNCHER, "sh"])
+            .arg(self.file(unit, "pid"))
+            .args([stamp, prepare])
+            .args(command_line(&text, "ExecStart"))
+            .stdin(lock)
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .process_group(0)
+            .spawn()?;
+        std::thread::spawn(move || child.wait());
+        Ok(())
+    }
+
+    fn remove(&self, unit: &str) -> Result<(), HostError> {
+        self.stop(unit)?;
+        Ok(fs::remove_file(self.dir.join(unit))?)
+    }
+
+    fn log(&self, unit: &str) -> String {
+        let text = fs::read_to_string(self.file(unit, "log")).unwrap_or_default();
+        let lines: Vec<&str> = text.lines().collect();
+        lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
+    }
+}

@@ -1,0 +1,355 @@
+//! A host with systemd, reached with the system's `ssh`. One connection carries the lock, all commands and all tunnels.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use cachewright_live::Address;
+use cachewright_model::{Service, is_loopback};
+use tempfile::TempDir;
+
+use super::{Host, HostError, HostFile, ProvidedSecrets, Unit};
+use crate::plan::UnitState;
+
+const SCRIPT: &str = include_str!("ssh.sh");
+/// Reads [`SCRIPT`] from standard input. The login shell need not be a POSIX shell.
+const REMOTE_COMMAND: &str = r#"sh -c 'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" bash -c "IFS= read -r -d \"\" script && eval \"\$script\""'"#;
+/// The script gives up after 45 seconds of silence.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+/// The exit status with which functions of the script say "no".
+const NEGATIVE: i32 = 3;
+/// The options in the output of `ssh -G` that show that a name has its own entry.
+const HOST_OPTIONS: [&str; 5] = ["user", "port", "identityfile", "proxyjump", "proxycommand"];
+
+pub struct SshHost {
+    spec: String,
+    child: Child,
+    requests: Arc<Mutex<Option<ChildStdin>>>,
+    replies: Mutex<BufReader<ChildStdout>>,
+    /// Has the control socket, the tunnels, and the messages of ssh.
+    dir: TempDir,
+}
+
+/// How to run ssh.
+pub struct Ssh<'a> {
+    pub spec: &'a str,
+    /// A file to use instead of `~/.ssh/config`.
+    pub config: Option<&'a Path>,
+    pub takes_lock: bool,
+}
+
+impl Ssh<'_> {
+    /// Connects to `name` if the ssh configuration knows it, and otherwise to `address`.
+    pub fn connect(&self, name: &str, address: &str, may_prompt: bool) -> Result<SshHost, HostError> {
+        // Servers report some addresses, and a `ProxyCommand` passes them to a shell.
+        if !address.chars().all(|c| c.is_ascii_alphanumeric() || ".:-_".contains(c)) {
+            return Err(HostError::Unreachable("this is not a host name".to_owned()));
+        }
+        let is_alias = name != address && self.is_configured(name);
+        let host = self.open(if is_alias { name } else { address }, may_prompt)?;
+        // Staging and production may use the same names.
+        if is_alias
+            && address.parse::<IpAddr>().is_ok()
+            && !is_loopback(address)
+            && let Ok(own) = host.text(&["hostname", "-I"])
+            && !own.split_whitespace().any(|own| crate::change::same_host(own, address))
+        {
+            return Err(HostError::Unreachable(format!(
+                "`ssh {name}` leads to a machine that does not have the address {address}. If it is the right one, rename its \
+                 entry in your ssh configuration to `Host {address}`"
+            )));
+        }
+        if !self.takes_lock {
+            return Ok(host);
+        }
+        let user = std::env::var("USER").unwrap_or_default();
+        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let holder = format!("process {} of {user} on {machine}", std::process::id());
+        match host.exchange(&["lock", &holder])? {
+            (0, _) => Ok(host),
+            (_, holder) => Err(HostError::Locked(lossy(&holder))),
+        }
+    }
+
+    fn config_args(&self) -> impl Iterator<Item = &std::ffi::OsStr> {
+        self.config.into_iter().flat_map(|path| ["-F".as_ref(), path.as_os_str()])
+    }
+
+    fn is_configured(&self, name: &str) -> bool {
+        let options = |name: &str| -> Vec<String> {
+            let output = Command::new("ssh").args(self.config_args()).args(["-G", "--", name]).output();
+            let text = output.map(|output| lossy(&output.stdout)).unwrap_or_default();
+            let is_specific = |line: &&str| match line.split_once(' ') {
+                Some(("hostname", target)) => !target.eq_ignore_ascii_case(name),
+                Some((option, _)) => HOST_OPTIONS.contains(&option),
+                None => false,
+            };
+            text.lines().filter(is_specific).map(str::to_owned).collect()
+        };
+        options(name) != options("unconfigured.invalid")
+    }
+
+    fn open(&self, target: &str, may_prompt: bool) -> Result<SshHost, HostError> {
+        let local = |error: std::io::Error| HostError::Unreachable(format!("cannot run ssh: {error}"));
+        // The path of a socket has at most about 100 bytes, which `TMPDIR` may use up.
+        let dir = tempfile::Builder::new()
+            .prefix("cachewright-")
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir_in("/tmp")
+            .map_err(local)?;
+        let options = [
+            "ControlPersist=no",
+            "ConnectTimeout=10",
+            "ServerAliveInterval=5",
+            "ServerAliveCountMax=3",
+            "ClearAllForwardings=yes",
+            "RemoteCommand=none",
+            "LogLevel=INFO",
+        ];
+        let options = options.into_iter().chain((!may_prompt).then_some("BatchMode=yes"));
+        // Ctrl-C must not cut the connection in the middle of a switchover. ssh ends when its input does.
+        let mut child = Command::new("sh")
+            .args(["-c", r#"trap '' INT; exec ssh "$@""#, "sh"])
+            .args(self.config_args())
+            .args(["-T", "-a", "-x", "-M", "-S"])
+            .arg(dir.path().join("control"))
+            .args(options.flat_map(|option| ["-o", option]))
+            .args(["--", target, REMOTE_COMMAND])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(File::create(dir.path().join("log")).map_err(local)?)
+            .spawn()
+            .map_err(local)?;
+        let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
+            unreachable!("both are pipes")
+        };
+        let requests = Arc::new(Mutex::new(Some(stdin)));
+        let host = SshHost {
+            spec: self.spec.to_owned(),
+            child,
+            requests,
+            replies: Mutex::new(BufReader::new(stdout)),
+            dir,
+        };
+        // Names of specs need no quotes.
+        host.send(format!("{SCRIPT}\nserve {}\0", self.spec).as_bytes())?;
+        // A login script may print something first.
+        let is_ready = (&mut *lock(&host.replies))
+            .lines()
+            .map_while(Result::ok)
+            .any(|line| line.ends_with("cachewright-ready"));
+        if !is_ready {
+            return Err(host.disconnected());
+        }
+        let requests = Arc::clone(&host.requests);
+        std::thread::spawn(move || {
+            while lock(&requests).as_mut().is_some_and(|stdin| stdin.write_all(b"0\0").is_ok()) {
+                std::thread::sleep(HEARTBEAT);
+            }
+        });
+        Ok(host)
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn lossy(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).trim().to_owned()
+}
+
+fn account(service: &Service) -> [&str; 2] {
+    [&service.user, service.group.as_deref().unwrap_or_default()]
+}
+
+impl SshHost {
+    fn messages(&self) -> String {
+        lossy(&fs::read(self.dir.path().join("log")).unwrap_or_default())
+    }
+
+    fn disconnected(&self) -> HostError {
+        let messages = self.messages();
+        let last = messages.lines().rfind(|line| !line.starts_with("channel "));
+        HostError::Unreachable(last.unwrap_or("the ssh connection was closed").to_owned())
+    }
+
+    fn send(&self, bytes: &[u8]) -> Result<(), HostError> {
+        let is_sent = lock(&self.requests).as_mut().is_some_and(|stdin| stdin.write_all(bytes).is_ok());
+        if is_sent { Ok(()) } else { Err(self.disconnected()) }
+    }
+
+    /// Calls a function of the script, and returns its exit status and output.
+    fn exchange(&self, words: &[impl AsRef<[u8]>]) -> Result<(i32, Vec<u8>), HostError> {
+        let mut request = format!("{}\0", words.len()).into_bytes();
+        for word in words.iter().map(AsRef::as_ref) {
+            if word.contains(&0) {
+                return Err(HostError::Failed("a file or secret contains a NUL byte".to_owned()));
+            }
+            request.extend(word.iter().chain(&[0]));
+        }
+        let (mut replies, mut line) = (lock(&self.replies), String::new());
+        self.send(&request)?;
+        let reply = replies.read_line(&mut line).ok().and_then(|_| {
+            let (output, status) = line.strip_suffix('\n')?.split_once(' ')?;
+            Some((status.parse().ok()?, BASE64_STANDARD.decode(output).ok()?))
+        });
+        reply.ok_or_else(|| self.disconnected())
+    }
+
+    fn call(&self, words: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, HostError> {
+        match self.exchange(words)? {
+            (0, output) => Ok(output),
+            (_, output) => Err(HostError::Failed(lossy(&output))),
+        }
+    }
+
+    fn text(&self, words: &[&str]) -> Result<String, HostError> {
+        self.call(words).map(|output| lossy(&output))
+    }
+
+    fn write(&self, kind: &str, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        let head = ["write_files", kind].into_iter().chain(account(service)).map(Vec::from);
+        let words = |file: &HostFile| {
+            [file.path.clone().into_bytes(), format!("{:o}", file.mode).into_bytes(), file.bytes.clone()]
+        };
+        self.call(&head.chain(files.iter().flat_map(words)).collect::<Vec<_>>()).map(drop)
+    }
+}
+
+impl Host for SshHost {
+    fn run(&self, service: &Service, args: &[&str]) -> Result<String, HostError> {
+        self.text(&[&["as_user"][..], &account(service), args].concat())
+    }
+
+    fn read(&self, service: &Service, paths: &[&str]) -> Result<Vec<Option<Vec<u8>>>, HostError> {
+        let output = self.call(&[&["read_files"][..], &account(service), paths].concat())?;
+        let mut files = output
+            .split_inclusive(|byte| *byte == b'\n')
+            .map(|line| BASE64_STANDARD.decode(line.trim_ascii_end()).ok());
+        Ok(paths.iter().map(|_| files.next().flatten()).collect())
+    }
+
+    fn write_private(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        self.write("private", service, files)
+    }
+
+    fn install(&self, service: &Service, files: &[HostFile]) -> Result<(), HostError> {
+        self.write("shared", service, files)
+    }
+
+    fn unit_path(&self, unit: &str) -> String {
+        format!("/etc/systemd/system/{unit}")
+    }
+
+    fn sysctl_path(&self) -> Option<String> {
+        Some(format!("/etc/sysctl.d/60-cachewright-{}.conf", self.spec))
+    }
+
+    fn rendered_units(&self) -> Result<Vec<(String, String)>, HostError> {
+        let unit = |line: &str| {
+            let (name, text) = line.split_once(' ')?;
+            Some((name.to_owned(), lossy(&BASE64_STANDARD.decode(text).ok()?)))
+        };
+        Ok(self.text(&["rendered_units"])?.lines().filter_map(unit).collect())
+    }
+
+    fn unit(&self, unit: &str) -> Result<Unit, HostError> {
+        let text = self.text(&["unit", unit])?;
+        let facts: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once('=')).collect();
+        let fact = |name| facts.get(name).copied().unwrap_or_default();
+        let state = match (fact("ActiveState"), fact("SubState"), fact("Job")) {
+            (_, "auto-restart" | "auto-restart-queued", _) | ("inactive" | "failed", _, "" | "0") => {
+                UnitState::Stopped
+            }
+            ("active", _, "" | "0") => UnitState::Active,
+            _ => UnitState::Changing,
+        };
+        Ok(Unit {
+            state,
+            is_enabled: fact("UnitFileState") == "enabled",
+            needs_reload: fact("NeedDaemonReload") == "yes",
+            stamp: Some(fact("Stamp").to_owned()).filter(|stamp| !stamp.is_empty()),
+            open_files_limit: fact("OpenFiles").parse().ok(),
+        })
+    }
+
+    fn reload(&self, unit: &str, enable: bool) -> Result<(), HostError> {
+        self.call(&["reload", unit, &self.sysctl_path().unwrap_or_default(), if enable { "yes" } else { "" }])
+            .map(drop)
+    }
+
+    fn start(&self, unit: &str, replaces: Option<&str>) -> Result<(), HostError> {
+        self.call(&["start", unit, replaces.unwrap_or_default()]).map(drop)
+    }
+
+    fn remove(&self, unit: &str) -> Result<(), HostError> {
+        self.call(&["remove", unit]).map(drop)
+    }
+
+    fn log(&self, unit: &str) -> String {
+        self.text(&["log", unit]).unwrap_or_default()
+    }
+
+    fn unit_of(&self, pid: &str) -> Result<Option<String>, HostError> {
+        Ok(Some(self.text(&["unit_of", pid])?).filter(|unit| !unit.is_empty()))
+    }
+
+    fn provided_secrets(&self, unit: &str) -> Result<ProvidedSecrets, HostError> {
+        let secrets_file = match self.exchange(&["secrets_file", unit])? {
+            (0, text) => Some(text),
+            (NEGATIVE, _) => None,
+            (_, error) => {
+                return Err(HostError::Failed(format!(
+                    "cannot read the secrets of {unit}: {}",
+                    lossy(&error)
+                )));
+            }
+        };
+        Ok(ProvidedSecrets { secrets_file, environment: self.call(&["environment_files", unit])? })
+    }
+
+    fn resolve(&self, name: &str) -> Vec<String> {
+        self.text(&["resolve", name]).unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    fn tunnel(&self, address: &Address) -> Result<Option<PathBuf>, HostError> {
+        // With `AllowTcpForwarding no`, this shows after the first attempt.
+        if self.messages().contains("administratively prohibited") {
+            return Ok(None);
+        }
+        let socket = self.dir.path().join(address.port.to_string());
+        if !socket.exists() {
+            let mut ssh = Command::new("ssh");
+            ssh.args([
+                "-F",
+                "/dev/null",
+                "-O",
+                "forward",
+                "-L",
+                &format!("{}:{address}", socket.display()),
+                "-S",
+            ]);
+            let output = ssh.arg(self.dir.path().join("control")).arg("host").output();
+            output.ok().filter(|output| output.status.success()).ok_or_else(|| self.disconnected())?;
+        }
+        Ok(Some(socket))
+    }
+}
+
+impl Drop for SshHost {
+    fn drop(&mut self) {
+        lock(&self.requests).take();
+        // It would wait for open tunnels, or for a host that is gone.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

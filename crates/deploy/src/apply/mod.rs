@@ -1,0 +1,280 @@
+//! Carries out plans. This is the only code that changes a host or a server, and it decides nothing: `plan` does.
+//!
+//! It keeps no state. After each step it observes the fleet and plans again.
+
+mod execute;
+mod fleet;
+pub mod host;
+pub(crate) mod node;
+mod observe;
+mod preflight;
+mod secrets;
+mod slots;
+mod switchover;
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+pub use self::fleet::Fleet;
+use crate::change::Risk;
+use crate::plan::{self, Condition, Goal, Operation, Problem, Step, Unmet};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a step may fail or have no effect. Servers refuse some commands while gossip is under way.
+const MAX_ATTEMPTS: usize = 3;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How many times longer than `--wait` a server may take to copy, load or save its data.
+const DATA_WAIT_FACTOR: u32 = 10;
+
+pub struct Options {
+    pub goal: Goal,
+    pub allowed: Vec<Risk>,
+    /// How long a condition may take to hold.
+    pub wait: Duration,
+}
+
+/// The operator.
+pub trait Console {
+    /// Shows a plan, and returns whether to carry it out.
+    fn confirm(&mut self, steps: &[Step]) -> bool;
+    fn waiting(&mut self, group: &str, reason: &Unmet, elapsed: Duration);
+    fn started(&mut self, step: &Step);
+    fn finished(&mut self, step: &Step, elapsed: Duration);
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HostProblem {
+    pub host: String,
+    pub text: String,
+}
+
+#[derive(Debug)]
+pub enum Error {
+    Unreachable(Vec<HostProblem>),
+    /// Holds who the other run is.
+    Locked(String),
+    NotReady(Vec<HostProblem>),
+    /// The plan has manual steps.
+    Blocked(Vec<Step>),
+    /// The plan has risks that are not allowed.
+    NotAllowed(Vec<Step>),
+    Declined,
+    TimedOut {
+        group: String,
+        reason: Unmet,
+    },
+    Failed {
+        step: Box<Step>,
+        reason: String,
+    },
+    /// A server stopped right after its start.
+    DidNotStart {
+        node: String,
+        log: String,
+        is_restored: bool,
+    },
+}
+
+impl Error {
+    pub(crate) fn unreachable(host: &str, error: &host::HostError) -> Self {
+        Error::Unreachable(vec![HostProblem { host: host.to_owned(), text: error.to_string() }])
+    }
+}
+
+/// One run of `apply`.
+pub struct Run<'r, 'a> {
+    fleet: &'r mut Fleet<'a>,
+    options: &'r Options,
+    console: &'r mut dyn Console,
+    /// The steps that were started, including those that failed.
+    pub attempted: Vec<Step>,
+    /// The groups and kinds of the steps that the operator has seen. `None` before the first plan.
+    approved: Option<BTreeSet<(String, &'static str)>>,
+    /// The time spent on the current wait: in general, and for data.
+    waited: [Duration; 2],
+}
+
+impl<'r, 'a> Run<'r, 'a> {
+    pub fn new(fleet: &'r mut Fleet<'a>, options: &'r Options, console: &'r mut dyn Console) -> Self {
+        Run { fleet, options, console, attempted: Vec::new(), approved: None, waited: [Duration::ZERO; 2] }
+    }
+
+    /// Takes steps until there are none left, and the selected groups are healthy.
+    pub fn finish(&mut self) -> Result<(), Error> {
+        // The group that was observed since the last change. `None` stands for all.
+        let mut fresh: Option<String> = None;
+        loop {
+            let steps = plan::plan(&self.fleet.groups, &self.options.goal);
+            let Some(step) = steps.first() else {
+                match (fresh.take(), self.fleet.first_unhealthy()) {
+                    (None, None) => return Ok(()),
+                    (_, Some((group, reason))) => {
+                        self.pause(&group, reason)?;
+                        fresh = Some(group);
+                    }
+                    (Some(_), None) => self.fleet.observe(None)?,
+                }
+                continue;
+            };
+            if fresh.as_ref().is_some_and(|group| *group != step.group) {
+                self.fleet.observe(Some(&step.group))?;
+            } else if matches!(step.operation, Operation::Manual(_)) {
+                return Err(Error::Blocked(steps));
+            } else if step.operation == Operation::Wait {
+                let unsettled = || Unmet { node: step.nodes.join(", "), problem: Problem::NotPrimary };
+                self.pause(&step.group, self.check(step, &step.until).err().unwrap_or_else(unsettled))?;
+            } else if self.needs_approval(step) {
+                self.approve(&steps)?;
+            } else if let Err(reason) = self.check(step, &step.requires) {
+                self.pause(&step.group, reason)?;
+            } else if !self.is_allowed(step) {
+                return Err(Error::NotAllowed(steps));
+            } else {
+                self.take(step)?;
+            }
+            fresh = Some(step.group.clone());
+        }
+    }
+
+    fn is_allowed(&self, step: &Step) -> bool {
+        step.risks.iter().all(|warning| self.options.allowed.contains(&warning.risk))
+    }
+
+    /// A plan can grow, for example once stopped servers have started and show their state.
+    fn needs_approval(&self, step: &Step) -> bool {
+        let key = (step.group.clone(), step.operation.name());
+        self.approved.as_ref().is_none_or(|approved| step.is_disruptive() && !approved.contains(&key))
+    }
+
+    fn approve(&mut self, steps: &[Step]) -> Result<(), Error> {
+        self.fleet.preflight(steps)?;
+        if !steps.iter().all(|step| self.is_allowed(step)) {
+            return Err(Error::NotAllowed(steps.to_vec()));
+        }
+        if !self.console.confirm(steps) {
+            return Err(Error::Declined);
+        }
+        self.approved
+            .get_or_insert_default()
+            .extend(steps.iter().map(|step| (step.group.clone(), step.operation.name())));
+        // The operator may have taken long.
+        self.fleet.forget_inspections(|_| true);
+        self.fleet.observe(None)
+    }
+
+    fn check(&self, step: &Step, conditions: &[Condition]) -> Result<(), Unmet> {
+        self.fleet.group(&step.group).map_or(Ok(()), |group| group.check(conditions, &step.nodes))
+    }
+
+    /// Waits a moment and observes the group again, unless the time is up.
+    fn pause(&mut self, group: &str, reason: Unmet) -> Result<(), Error> {
+        let (start, is_for_data) = (Instant::now(), reason.problem.depends_on_data_size());
+        let limit = self.options.wait * if is_for_data { DATA_WAIT_FACTOR } else { 1 };
+        if self.waited[usize::from(is_for_data)] > limit {
+            return Err(Error::TimedOut { group: group.to_owned(), reason });
+        }
+        let elapsed = self.waited.iter().sum();
+        self.console.waiting(group, &reason, elapsed);
+        if let (Problem::Disagrees(node), Some(_)) = (&reason.problem, &self.approved) {
+            // It only saves time.
+            let _ = self.fleet.hasten_gossip(group, node);
+        }
+        // Every observation costs the servers a connection and a few commands.
+        std::thread::sleep((elapsed / 10).clamp(POLL_INTERVAL, 5 * POLL_INTERVAL));
+        self.fleet.observe(Some(group))?;
+        self.waited[usize::from(is_for_data)] += start.elapsed();
+        Ok(())
+    }
+
+    fn take(&mut self, step: &Step) -> Result<(), Error> {
+        let is_restart = |step: &Step| matches!(step.operation, Operation::Restart(_));
+        let is_same = |other: &&Step| {
+            (&other.group, &other.nodes) == (&step.group, &step.nodes)
+                && (other.operation == step.operation || is_restart(other) && is_restart(step))
+        };
+        let attempts = self.attempted.iter().filter(is_same).count();
+        let max_attempts = if is_restart(step) || matches!(step.operation, Operation::SwitchOver { .. }) {
+            1
+        } else {
+            MAX_ATTEMPTS
+        };
+        let failed = |reason: String| Error::Failed { step: Box::new(step.clone()), reason };
+        if attempts >= max_attempts {
+            return Err(failed(
+                "it was already done, but had no lasting effect: compare with `cachewright drift`".to_owned(),
+            ));
+        }
+        self.fleet.claim(&step.group)?;
+        self.attempted.push(step.clone());
+        self.console.started(step);
+        let start = Instant::now();
+        self.waited = [Duration::ZERO; 2];
+        let result = self.fleet.execute(step);
+        let has_peer = matches!(step.operation, Operation::SwitchOver { .. } | Operation::Announce);
+        self.fleet.forget_inspections(|server| {
+            server.group == step.group && (has_peer || step.nodes.contains(&server.name))
+        });
+        if step.operation == Operation::Remove {
+            self.fleet.old_units.clear();
+        }
+        if let Err(error) = result {
+            if attempts + 1 == max_attempts {
+                return Err(failed(self.fleet.redact(&error.to_string())));
+            }
+            std::thread::sleep(RETRY_DELAY);
+            return self.fleet.observe(Some(&step.group));
+        }
+        self.fleet.observe(Some(&step.group))?;
+        self.await_result(step)?;
+        self.console.finished(step, start.elapsed());
+        self.waited = [Duration::ZERO; 2];
+        Ok(())
+    }
+
+    fn await_result(&mut self, step: &Step) -> Result<(), Error> {
+        while let Err(reason) = self.check(step, &step.until) {
+            if reason.problem == Problem::Stopped
+                && matches!(step.operation, Operation::Start | Operation::Restart(_))
+            {
+                let log = self.fleet.log(&step.group, &reason.node);
+                let is_restored = self.roll_back(step);
+                return Err(Error::DidNotStart {
+                    node: format!("{}/{}", step.group, reason.node),
+                    log,
+                    is_restored,
+                });
+            }
+            self.pause(&step.group, reason)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node of a restart runs again with its previous files.
+    fn roll_back(&mut self, step: &Step) -> bool {
+        if !matches!(self.fleet.roll_back(step), Ok(true)) || self.fleet.observe(Some(&step.group)).is_err() {
+            return false;
+        }
+        while let Err(reason) = self.check(step, &[Condition::Responds]) {
+            // The unit of a server that was not taken over is not ours, so it seems stopped until it answers.
+            if reason.problem == Problem::Stopped && self.waited[0] > 5 * RETRY_DELAY
+                || self.pause(&step.group, reason).is_err()
+            {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+impl Fleet<'_> {
+    pub fn first_unhealthy(&self) -> Option<(String, Unmet)> {
+        let mut selected = self.groups.iter().filter(|group| group.is_fully_selected());
+        selected.find_map(|group| Some((group.name.clone(), group.check(group.health(), &[]).err()?)))
+    }
+
+    /// Reads the state once more after a failure, as far as that is possible.
+    pub fn refresh(&mut self) -> bool {
+        self.forget_inspections(|_| true);
+        self.observe(None).is_ok()
+    }
+}

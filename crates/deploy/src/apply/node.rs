@@ -1,0 +1,304 @@
+//! A declared node on its host: its files, its unit, and what the host must provide.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Model, Service};
+use cachewright_render::{Artifact, NodeLayout, start_stamp};
+use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
+use cachewright_servers::text::conf::ConfDoc;
+
+use super::host::{Host, HostError, HostFile};
+use super::secrets::{NodeSecrets, SECRETS_FILE};
+use crate::plan::{OnHost, UnitState};
+
+/// In a node's install directory, the files from before the last change.
+const PREVIOUS_DIR: &str = ".previous";
+const PRIVATE_MODE: u32 = 0o600;
+
+/// Prints what the service's user lacks. Arguments: directories to write to, `--`, and files to read.
+const CHECK_PATHS: &str = r#"for path; do
+    case $path in
+        --) is_file=yes ;;
+        *) if [ -n "${is_file-}" ]; then { true <"$path"; } 2>/dev/null || echo "$(id -un) cannot read $path"
+           else [ -d "$path" ] && [ -w "$path" ] || echo "$(id -un) cannot write to the directory $path"; fi ;;
+    esac
+done"#;
+
+pub(super) struct DeclaredNode<'m> {
+    pub(super) node: AnyNode<'m>,
+    pub(super) is_selected: bool,
+    pub(super) layout: NodeLayout,
+    /// Its rendered files, by name.
+    files: BTreeMap<String, Artifact>,
+    /// `None` without ssh, or if the node is not selected and its host is unreachable.
+    pub(super) host: Option<Arc<dyn Host>>,
+    pub(super) secrets: NodeSecrets,
+    /// The version of its program, or why that is unknown.
+    pub(super) binary: Option<Result<Release, String>>,
+    pub(super) certificate: Option<Vec<u8>>,
+    stamp: String,
+}
+
+impl<'m> DeclaredNode<'m> {
+    pub(super) fn new(model: &Model, node: AnyNode<'m>, is_selected: bool, rendered: &[Artifact]) -> Self {
+        let dir = format!("{}/", node.name());
+        let own =
+            rendered.iter().filter_map(|file| Some((file.path.strip_prefix(&dir)?.to_owned(), file.clone())));
+        let layout = NodeLayout::new(model, &node);
+        DeclaredNode {
+            node,
+            is_selected,
+            layout,
+            files: own.collect(),
+            host: None,
+            secrets: NodeSecrets::default(),
+            binary: None,
+            certificate: None,
+            stamp: start_stamp(model, &node),
+        }
+    }
+
+    pub(super) fn service(&self) -> &'m Service {
+        self.node.service()
+    }
+
+    pub(super) fn secret_references(&self) -> BTreeSet<&SecretRef> {
+        self.files.values().flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect()
+    }
+
+    pub(super) fn data_file(&self, name: &str) -> Option<String> {
+        self.layout.data_dir.as_ref().map(|dir| format!("{dir}/{name}"))
+    }
+
+    pub(super) fn read(&self, path: &str) -> Option<Vec<u8>> {
+        self.host.as_ref()?.read(self.service(), &[path]).ok()?.pop()?
+    }
+
+    /// Reads what no step changes.
+    pub(super) fn read_constants(&mut self, host: &dyn Host) {
+        self.certificate = self.node.tls().and_then(|tls| self.read(tls.cert_file.as_ref()?));
+        let binary = &self.service().binary;
+        let version = host
+            .run(self.service(), &[binary, "--version"])
+            .map_err(|error| format!("cannot run {binary}: {error}"));
+        self.binary =
+            Some(version.and_then(|text| {
+                parse_version(&text).ok_or_else(|| format!("{binary} is not a known server"))
+            }));
+    }
+
+    /// Its rendered files in a directory.
+    fn files_in(&self, dir: &str) -> impl Iterator<Item = HostFile> {
+        self.files.iter().map(move |(name, file)| HostFile {
+            path: format!("{dir}/{name}"),
+            mode: file.mode,
+            bytes: file.bytes.to_vec(),
+        })
+    }
+
+    /// Its files in the install directory, followed by the copies that the system reads.
+    fn installed_files(&self, host: &dyn Host) -> Vec<HostFile> {
+        let mut files: Vec<HostFile> = self.files_in(&self.layout.install_dir).collect();
+        for (name, path) in [
+            ("sysctl.conf", host.sysctl_path()),
+            (&self.layout.unit, Some(host.unit_path(&self.layout.unit))),
+        ] {
+            files.extend(path.zip(self.files.get(name)).map(|(path, file)| HostFile {
+                path,
+                mode: file.mode,
+                bytes: file.bytes.to_vec(),
+            }));
+        }
+        files
+    }
+
+    pub(super) fn inspect(&self, host: &dyn Host) -> Result<OnHost, HostError> {
+        let (unit, files) = (host.unit(&self.layout.unit)?, self.installed_files(host));
+        let own = [self.layout.conf_file, SECRETS_FILE].map(|name| self.data_file(name).unwrap_or_default());
+        let paths: Vec<&str> = files.iter().map(|file| &file.path).chain(&own).map(String::as_str).collect();
+        let mut found = host.read(self.service(), &paths)?;
+        let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
+        let entries = match &self.layout.data_dir {
+            Some(dir) if working_file.is_none() || unit.state == UnitState::Stopped => {
+                host.run(self.service(), &["ls", dir]).unwrap_or_default()
+            }
+            _ => String::new(),
+        };
+        let mut entries =
+            entries.lines().filter(|name| ![SECRETS_FILE, "lost+found"].contains(name)).peekable();
+        let is_new = self.layout.data_dir.is_some() && working_file.is_none() && entries.peek().is_none();
+        // The unit is the last of the files.
+        let has_moved = self
+            .layout
+            .working_file()
+            .zip(found.last().cloned().flatten())
+            .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
+        let has_saved_data = unit.state == UnitState::Stopped
+            && matches!(self.node, AnyNode::Server(..))
+            && (has_moved || entries.any(|name| !name.contains(".conf") && !name.starts_with("users.acl")));
+        let working = ConfDoc::parse(working_file.unwrap_or_default());
+        let role = working
+            .directives()
+            .filter(|(_, line)| line.has_name("replicaof") || line.has_name("slaveof"))
+            .last();
+        let has_value = |reference: &SecretRef| {
+            let value = self.secrets.wanted.get(reference);
+            value.is_none_or(|value| {
+                working.directives().any(|(_, line)| line.args.iter().any(|arg| arg.value == value.0))
+            })
+        };
+        // A sentinel does not report the passwords that it logs in with.
+        let conf =
+            self.files.get(self.layout.conf_file).filter(|_| matches!(self.node, AnyNode::Sentinel(..)));
+        Ok(OnHost {
+            unit: unit.state,
+            needs_install: files.iter().zip(&found).any(|(file, found)| found.as_ref() != Some(&file.bytes))
+                || self.secrets.updated_file(secrets_file.as_deref()).is_some()
+                || unit.needs_reload
+                || (unit.state == UnitState::Active && !unit.is_enabled),
+            is_new,
+            has_saved_data,
+            saved_primary: role.and_then(|(_, line)| match &line.args[..] {
+                [host, port] => {
+                    Some((host.to_string_lossy().into_owned(), port.to_string_lossy().parse().ok()?))
+                }
+                _ => None,
+            }),
+            has_old_stamp: unit.stamp.as_ref() != Some(&self.stamp),
+            open_files_limit: unit.open_files_limit,
+            binary: self.binary.clone().and_then(Result::ok),
+            has_old_secrets: conf
+                .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference))),
+            ..OnHost::default()
+        })
+    }
+
+    /// What the host lacks: a user, the right binary, a directory, a file.
+    pub(super) fn check_host(&self, host: &dyn Host) -> Result<Vec<String>, HostError> {
+        let (layout, wanted) = (&self.layout, self.node.target().release());
+        let dirs = layout.required_dirs.iter().map(String::as_str);
+        let paths = dirs.chain(["--"]).chain(layout.required_files.iter().map(String::as_str));
+        let args: Vec<&str> = ["sh", "-c", CHECK_PATHS, "sh"].into_iter().chain(paths).collect();
+        let mut problems: Vec<String> = match host.run(self.service(), &args) {
+            Ok(text) => text.lines().map(str::to_owned).collect(),
+            Err(HostError::Failed(error)) => {
+                return Ok(vec![format!(
+                    "{error}: install the {} package, or set `service.user`",
+                    wanted.engine
+                )]);
+            }
+            Err(error) => return Err(error),
+        };
+        match &self.binary {
+            Some(Err(error)) => problems.push(format!("{error}: install {wanted}, or set `service.program`")),
+            Some(Ok(found))
+                if found.engine != wanted.engine || !wanted.versions.contains(found.versions.first) =>
+            {
+                problems.push(format!("{} is {found}, but the spec has {wanted}: install that version, or set `service.program`", self.service().binary));
+            }
+            _ => {}
+        }
+        Ok(problems)
+    }
+
+    /// Runs `start.sh --check` with the new files and secrets, without installing them. `seed` is as for [`Self::seed`].
+    pub(super) fn check_start(&self, host: &dyn Host, seed: Option<&str>) -> Result<(), HostError> {
+        if self.layout.data_dir.is_none() {
+            return Ok(());
+        }
+        let dir = host.run(self.service(), &["mktemp", "-d"])?;
+        let private = |name: &str, bytes: Vec<u8>| HostFile {
+            path: format!("{dir}/{name}"),
+            mode: PRIVATE_MODE,
+            bytes,
+        };
+        let extra = [
+            private(SECRETS_FILE, self.secrets.complete_file()),
+            private("adopted.conf", seed.unwrap_or_default().into()),
+        ];
+        let secrets = format!("CACHEWRIGHT_SECRETS={}", extra[0].path);
+        let adopt = format!("CACHEWRIGHT_ADOPT={}", seed.map_or("", |_| &extra[1].path));
+        let script = format!("{dir}/start.sh");
+        let checked = host
+            .write_private(self.service(), &self.files_in(&dir).chain(extra).collect::<Vec<_>>())
+            .and_then(|()| host.run(self.service(), &["env", &secrets, &adopt, "sh", &script, "--check"]));
+        host.run(self.service(), &["rm", "-rf", &dir])?;
+        checked.map(drop).map_err(|error| match error {
+            HostError::Failed(text) => {
+                let last = text.lines().last().unwrap_or_default().trim_start_matches(&format!("{script}: "));
+                HostError::Failed(last.replace(&dir, &self.layout.install_dir))
+            }
+            other => other,
+        })
+    }
+
+    /// `enable` is false while another unit has the port, because both would start at boot.
+    pub(super) fn install(&self, host: &dyn Host, enable: bool) -> Result<(), HostError> {
+        let (files, dir) = (self.installed_files(host), &self.layout.install_dir);
+        let secrets_file = self.data_file(SECRETS_FILE).and_then(|path| self.read(&path));
+        if let Some(bytes) = self.secrets.updated_file(secrets_file.as_deref()) {
+            self.write_data_file(host, SECRETS_FILE, bytes)?;
+        }
+        let found =
+            host.read(self.service(), &files.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
+        let backup = self
+            .files_in(&format!("{dir}/{PREVIOUS_DIR}"))
+            .zip(&found)
+            .filter_map(|(file, old)| Some(HostFile { bytes: old.clone()?, ..file }))
+            .collect::<Vec<_>>();
+        let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
+        let changed: Vec<HostFile> = changed.map(|(file, _)| file.clone()).collect();
+        if !changed.is_empty() {
+            host.install(self.service(), &[backup, changed].concat())?;
+        }
+        host.reload(&self.layout.unit, enable)
+    }
+
+    /// Puts back the files from before the last change. Returns whether there were any.
+    pub(super) fn restore(&self, host: &dyn Host) -> Result<bool, HostError> {
+        let backup: Vec<HostFile> =
+            self.files_in(&format!("{}/{PREVIOUS_DIR}", self.layout.install_dir)).collect();
+        let found =
+            host.read(self.service(), &backup.iter().map(|file| file.path.as_str()).collect::<Vec<_>>())?;
+        let mut files: Vec<HostFile> = self
+            .files_in(&self.layout.install_dir)
+            .zip(found)
+            .filter_map(|(file, old)| Some(HostFile { bytes: old?, ..file }))
+            .collect();
+        let Some(unit) = files.iter().find(|file| file.path.ends_with(&self.layout.unit)).cloned() else {
+            return Ok(false);
+        };
+        files.push(HostFile { path: host.unit_path(&self.layout.unit), ..unit });
+        host.install(self.service(), &files)?;
+        host.reload(&self.layout.unit, true).map(|()| true)
+    }
+
+    /// Writes a working file from which the first start takes the role and the names of the data files.
+    pub(super) fn seed(&self, host: &dyn Host, text: &str) -> Result<(), HostError> {
+        self.write_data_file(host, self.layout.conf_file, text.into())
+    }
+
+    /// Makes the next start drop whatever the server has saved in its working files, except for its role.
+    pub(super) fn renew_at_next_start(&self, host: &dyn Host) -> Result<(), HostError> {
+        self.write_data_file(host, ".next-start", b"--renew\n".to_vec())
+    }
+
+    fn write_data_file(&self, host: &dyn Host, name: &str, bytes: Vec<u8>) -> Result<(), HostError> {
+        let file = self.data_file(name).map(|path| HostFile { path, mode: PRIVATE_MODE, bytes });
+        host.write_private(self.service(), file.as_slice())
+    }
+}
+
+/// Reads `Redis server v=7.2.11 sha=…`, `Valkey server v=8.1.1 …` or `memcached 1.6.38`. Valkey 7.2 starts with `Server`.
+pub(crate) fn parse_version(text: &str) -> Option<Release> {
+    let (engine, rest) = match text.split_once(' ')? {
+        ("memcached", rest) => (Engine::Memcached, rest),
+        ("Redis", rest) => (Engine::Redis, rest.split_once("v=")?.1),
+        ("Valkey" | "Server", rest) => (Engine::Valkey, rest.split_once("v=")?.1),
+        _ => return None,
+    };
+    let version: Version = rest.split_whitespace().next()?.parse().ok()?;
+    Some(Release { engine, versions: VersionRange::exactly(version) })
+}

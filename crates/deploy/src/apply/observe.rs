@@ -1,0 +1,455 @@
+//! Reads the state of hosts and servers, including those that are no longer in the spec.
+
+use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::path::Path;
+use std::sync::Arc;
+
+use cachewright_live::{Address, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Timeouts};
+use cachewright_model::{AnyNode, Model, SecretSource, Topology, is_loopback};
+use cachewright_render::{NodeLayout, sha256_hex};
+use cachewright_servers::text::acl::Sensitive;
+
+use super::Error;
+use super::fleet::{Fleet, in_parallel, related_groups};
+use super::host::{Host, HostError};
+use super::node::DeclaredNode;
+use crate::change::{self, DriftContext};
+use crate::plan::{self, Observed, OnHost, UnitState};
+
+/// A state, and the options with which it was read.
+type Reading = (NodeState, Option<ConnectOptions>);
+
+/// A unit that an earlier version of the spec has installed.
+#[derive(Clone)]
+pub(super) struct Leftover {
+    host: Arc<dyn Host>,
+    address: String,
+    unit: String,
+    text: String,
+    group: String,
+    node: String,
+    ports: Vec<u16>,
+}
+
+/// What is needed to query a server from any thread.
+#[derive(Clone, Copy)]
+struct Probe<'a> {
+    model: &'a Model,
+    timeouts: Timeouts,
+    without_napi_ids: bool,
+}
+
+impl Probe<'_> {
+    /// Tries each way to connect. `node` only says what kind of server it is.
+    fn read(
+        self,
+        node: &AnyNode<'_>,
+        ways: &[ConnectOptions],
+        host: Option<&dyn Host>,
+    ) -> Result<Reading, HostError> {
+        let (mut first_error, mut closed_ports) = (None, Vec::new());
+        for way in ways {
+            let tunnel = || host.map_or(Ok(None), |host| host.tunnel(&way.address));
+            let mut options = ConnectOptions { tunnel: tunnel()?, ..way.clone() };
+            // Without TLS, only a tunnel keeps the password off the network.
+            let is_exposed = way.tls.is_none()
+                && ways[0].tls.is_some()
+                && options.tunnel.is_none()
+                && !is_loopback(&way.address.host);
+            if is_exposed || closed_ports.contains(&way.address.port) {
+                continue;
+            }
+            let mut state = self.query(node, &options);
+            if state.is_err() && options.tunnel.is_some() && tunnel()?.is_none() {
+                options.tunnel = None;
+                state = self.query(node, &options);
+            }
+            match state {
+                Ok(state) => return Ok((state, Some(options))),
+                Err(error) if matches!(error.kind(), ErrorKind::WrongPassword | ErrorKind::Forbidden) => {
+                    first_error = first_error
+                        .filter(|first: &cachewright_live::Error| first.kind() != ErrorKind::Unreachable)
+                        .or(Some(error));
+                }
+                Err(error) if error.kind() == ErrorKind::Unreachable => {
+                    closed_ports.push(way.address.port);
+                    first_error = first_error.or(Some(error));
+                }
+                Err(error) => return Ok((NodeState::Unknown(error), None)),
+            }
+        }
+        Ok((NodeState::Unknown(first_error.unwrap_or(cachewright_live::Error::NoAuth)), None))
+    }
+
+    fn query(
+        self,
+        node: &AnyNode<'_>,
+        options: &ConnectOptions,
+    ) -> Result<NodeState, cachewright_live::Error> {
+        let read = async |()| {
+            cachewright_live::observe_node(self.model, node, options, self.timeouts, self.without_napi_ids)
+                .await
+        };
+        cachewright_live::run_concurrently([()].into_iter(), 1, read)
+            .pop()
+            .unwrap_or(Err(cachewright_live::Error::Timeout))
+    }
+
+    fn declared(
+        self,
+        node: &DeclaredNode<'_>,
+        ways: &Result<Vec<ConnectOptions>, cachewright_live::Error>,
+        is_direct: bool,
+        previous: Option<&Observed<'_>>,
+    ) -> Result<(Reading, Option<OnHost>), HostError> {
+        let host = node.host.as_deref();
+        let read = |on_host: Option<&OnHost>| {
+            // The stamp covers `napi-ids`.
+            let runs_as_declared =
+                on_host.is_some_and(|host| host.unit == UnitState::Active && !host.has_old_stamp);
+            let without_napi_ids = self.without_napi_ids
+                || runs_as_declared && node.node.node().overrides.get("napi-ids").is_none();
+            match ways {
+                Ok(ways) => {
+                    Probe { without_napi_ids, ..self }.read(&node.node, ways, host.filter(|_| !is_direct))
+                }
+                Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
+            }
+        };
+        // Inspecting a host takes dozens of processes. Nothing changes there while the same process has the same role.
+        if let Some((previous, on_host)) =
+            previous.and_then(|server| Some((server, server.on_host.as_ref()?)))
+            && on_host.unit == UnitState::Active
+            && previous.state.info_fields().is_some()
+        {
+            let reading = read(Some(on_host))?;
+            let field = |name: &str| reading.0.info_fields()?.get(name).map(String::as_str);
+            if ["run_id", "pid", "master_host", "master_port"]
+                .iter()
+                .all(|name| field(name) == previous.field(name))
+            {
+                return Ok((reading, Some(on_host.clone())));
+            }
+        }
+        // The host first: if the unit changes in between, the result is "busy" and not "stopped".
+        let mut on_host = host.map(|host| node.inspect(host)).transpose()?;
+        let reading = read(on_host.as_ref())?;
+        let pid =
+            reading.0.info_fields().and_then(|fields| fields.get("process_id").or_else(|| fields.get("pid")));
+        if let (Some(host), Some(on_host), Some(pid)) =
+            (host, &mut on_host, pid.filter(|pid| pid.parse::<u32>().is_ok()))
+            && on_host.unit == UnitState::Stopped
+        {
+            on_host.foreign_unit = host.unit_of(pid)?;
+            if host.unit(&node.layout.unit)?.state != UnitState::Stopped {
+                on_host.unit = UnitState::Changing;
+            }
+        }
+        Ok((reading, on_host))
+    }
+}
+
+impl<'a> Fleet<'a> {
+    /// During a change, a server may have the old or the new password, user or port.
+    pub(super) fn logins_for(
+        &self,
+        node: &DeclaredNode<'_>,
+    ) -> Result<Vec<ConnectOptions>, cachewright_live::Error> {
+        let read_file = |path: &Path| node.read(path.to_str()?).or_else(|| (self.access.read_file)(path));
+        let access = |login| FleetAccess {
+            login,
+            as_admin: true,
+            tls: self.access.tls.clone(),
+            tls_cli_args: Vec::new(),
+            address_overrides: self.access.address_overrides.clone(),
+            secrets: &node.secrets,
+            read_file: &read_file,
+            ..*self.access
+        };
+        let options =
+            |login| cachewright_live::connect_options(self.model, &[node.node], &access(login)).remove(0);
+        let base = options(None)?;
+        let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
+        let admin = match node.node {
+            AnyNode::Server(deployment, _) => deployment.admin().map(|admin| admin.name.value.clone()),
+            _ => None,
+        };
+        let preferred: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
+        let passwords = preferred
+            .iter()
+            .map(|login| login.password.clone())
+            .chain(self.access.login.as_ref().and_then(|login| login.password_for(&node.node)).cloned())
+            .chain(node.secrets.previous().map(|secret| Sensitive(secret.0.clone())));
+        let users = [admin, None].into_iter().chain(node.secrets.saved_admins.iter().cloned().map(Some));
+        let others = passwords.flat_map(|password| {
+            users.clone().map(move |user| Credentials { user, password: password.clone() })
+        });
+        let mut logins: Vec<Option<Credentials>> = Vec::new();
+        for login in preferred.iter().cloned().chain(others).map(Some).chain([None]) {
+            if !logins.contains(&login) {
+                logins.push(login);
+            }
+        }
+        let plain = Address { port: node.node.node().port, ..base.address.clone() };
+        // The TLS port may be new.
+        let plain = (plain.port != node.node.client_port()).then(|| ConnectOptions {
+            address: plain,
+            tls: None,
+            ..base.clone()
+        });
+        let with_logins = |way: ConnectOptions| {
+            logins.iter().map(move |login| ConnectOptions { login: login.clone(), ..way.clone() })
+        };
+        Ok([base].into_iter().chain(plain).flat_map(with_logins).collect())
+    }
+
+    fn probe(&self) -> Probe<'a> {
+        let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
+        Probe { model: self.model, timeouts, without_napi_ids: self.access.without_napi_ids }
+    }
+
+    /// Makes the next observation inspect these nodes' hosts again.
+    pub(super) fn forget_inspections(&mut self, is_outdated: impl Fn(&Observed<'_>) -> bool) {
+        self.observed
+            .iter_mut()
+            .filter(|server| is_outdated(server))
+            .for_each(|server| server.on_host = None);
+    }
+
+    /// Reads one group and those related to it again, or all.
+    pub(super) fn observe(&mut self, group: Option<&str>) -> Result<(), Error> {
+        let related = group.map(|group| related_groups(self.model, group));
+        let is_due = |group: &String| related.as_ref().is_none_or(|related| related.contains(group));
+        let previous: Vec<_> = self.observed.extract_if(.., |server| is_due(&server.group)).collect();
+        self.connections.retain(|(group, _), _| !is_due(group));
+        self.leftovers.retain(|(group, _), _| !is_due(group));
+        self.observe_declared(&is_due, &previous)?;
+        self.observe_undeclared(&is_due)?;
+        let position = |server: &Observed<'_>| {
+            self.nodes
+                .iter()
+                .position(|node| node.node.group_dir() == server.group && node.node.id().0 == server.name)
+        };
+        self.observed
+            .sort_by_cached_key(|server| (position(server).unwrap_or(usize::MAX), server.name.clone()));
+        self.groups = plan::groups(self.model, &self.observed);
+        Ok(())
+    }
+
+    fn observe_declared(
+        &mut self,
+        is_due: &dyn Fn(&String) -> bool,
+        previous: &[Observed<'_>],
+    ) -> Result<(), Error> {
+        let (probe, model, overrides) = (self.probe(), self.model, &self.access.address_overrides);
+        let due: Vec<_> =
+            self.nodes.iter().zip(&self.logins).filter(|(node, _)| is_due(&node.node.group_dir())).collect();
+        let results = in_parallel(&due, self.access.concurrency, |(node, ways)| {
+            let is_direct =
+                overrides.contains_key(&cachewright_live::declared_address(model, &node.node).to_string());
+            let is_same = |server: &&Observed<'_>| {
+                server.node.is_some_and(|other| std::ptr::eq(other.node(), node.node.node()))
+            };
+            probe.declared(node, ways, is_direct, previous.iter().find(is_same))
+        });
+        for ((node, _), result) in due.into_iter().zip(results) {
+            let ((state, options), on_host) = result.map_err(|error| self.host_error(node, &error))?;
+            let read_file = |_: &str, _: &str| node.certificate.clone();
+            let context = DriftContext {
+                secrets: &node.secrets,
+                host_files: Some(&read_file),
+                now: time::OffsetDateTime::now_utc(),
+            };
+            let mut server = match change::compare_alone(model, &node.node, &state, &context) {
+                Ok(changes) => Observed::new(model, node.node, state, changes),
+                Err(error) => Observed::new(model, node.node, NodeState::Unknown(error), Vec::new()),
+            };
+            let password =
+                node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
+            server.accepts_requirepass =
+                password.is_some_and(|password| accepts(&server.state, &sha256_hex(&password.0)));
+            server.hosts.extend(self.addresses.get(&server.hosts[0]).cloned().unwrap_or_default());
+            self.connections
+                .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
+            self.observed.push(Observed { is_selected: node.is_selected, on_host, ..server });
+        }
+        Ok(())
+    }
+
+    fn observe_undeclared(&mut self, is_due: &dyn Fn(&String) -> bool) -> Result<(), Error> {
+        // Cluster nodes and primaries already get our servers' data. Anything else only gets a password if we installed it.
+        let (mut trusted, mut reported) = (BTreeSet::new(), BTreeSet::new());
+        for server in self.observed.iter().filter(|server| is_due(&server.group)) {
+            let peers = server
+                .cluster_nodes()
+                .into_iter()
+                .filter(|node| !node.host.is_empty())
+                .map(|node| (node.host, node.port));
+            let in_cluster = server.server().is_some_and(|state| state.cluster_nodes.is_some());
+            let is_replicated = matches!(server.node, Some(AnyNode::Server(deployment, _)) if !matches!(deployment.topology, Topology::Standalone));
+            let upstream = server.upstream().filter(|_| is_replicated && !in_cluster);
+            trusted.extend(peers.chain(upstream).map(|address| (server.group.clone(), address)));
+            reported.extend(server.follower_addresses());
+        }
+        for (host, port) in trusted.iter().map(|(_, address)| address).chain(&reported) {
+            let is_open = self.hosts.contains_key(host)
+                || self.addresses.values().any(|addresses| addresses.contains(host));
+            if let Some(connect) = self
+                .connector
+                .filter(|_| !is_open && !self.observed.iter().any(|server| server.is_at(host, *port)))
+            {
+                self.hosts.insert(host.clone(), connect(host, host, false).ok().map(Arc::from));
+            }
+        }
+        self.find_leftovers()?;
+        for leftover in self.old_units.values().flatten().cloned().collect::<Vec<_>>() {
+            let address = leftover.address.clone();
+            self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
+        }
+        for (group, (host, port)) in trusted {
+            if !self.observed.iter().any(|server| server.group == group && server.is_at(&host, port)) {
+                let server = undeclared(group, format!("{host}:{port}"), vec![host], vec![port]);
+                let server = self
+                    .read_undeclared(server)
+                    .map_err(|error| Error::unreachable("a removed host", &error))?;
+                self.observed.push(server);
+            }
+        }
+        Ok(())
+    }
+
+    /// Searches the hosts that have not been searched yet.
+    fn find_leftovers(&mut self) -> Result<(), Error> {
+        for (address, host) in self.hosts.iter().filter_map(|(address, host)| Some((address, host.as_ref()?)))
+        {
+            let Entry::Vacant(entry) = self.old_units.entry(address.clone()) else { continue };
+            let is_here = |node: &AnyNode<'_>| self.model.host(node.host()).address.value == *address;
+            let declared: Vec<String> = AnyNode::all(self.model)
+                .filter(is_here)
+                .map(|node| NodeLayout::new(self.model, &node).unit)
+                .collect();
+            let parse = |(unit, text): (String, String)| {
+                let mut label = text.lines().find_map(|line| line.strip_prefix("X-Cachewright="))?.split(' ');
+                let (spec, group, node) = (label.next()?, label.next()?.to_owned(), label.next()?.to_owned());
+                let (is_ours, ports) =
+                    (spec == self.model.name, label.filter_map(|port| port.parse().ok()).collect());
+                (is_ours && !declared.contains(&unit)).then(|| Leftover {
+                    host: Arc::clone(host),
+                    address: address.clone(),
+                    unit,
+                    text,
+                    group,
+                    node,
+                    ports,
+                })
+            };
+            let units = host.rendered_units().map_err(|error| Error::unreachable(address, &error))?;
+            entry.insert(units.into_iter().filter_map(parse).collect());
+        }
+        Ok(())
+    }
+
+    fn observe_leftover(
+        &mut self,
+        leftover: Leftover,
+        is_due: &dyn Fn(&String) -> bool,
+    ) -> Result<(), HostError> {
+        let Leftover { host, address, unit, text, group, node, ports } = leftover;
+        let state = host.unit(&unit)?.state;
+        let is_here =
+            |node: &&DeclaredNode<'_>| node.host.as_ref().is_some_and(|own| Arc::ptr_eq(own, &host));
+        let has_port = |node: &AnyNode<'_>| {
+            self.model.host(node.host()).address.value == address
+                && node.ports().iter().any(|port| ports.contains(port))
+        };
+        // A declared node takes it over.
+        if state != UnitState::Stopped && AnyNode::all(self.model).any(|node| has_port(&node)) {
+            return Ok(());
+        }
+        for node in self.nodes.iter().filter(is_here).filter(|_| state != UnitState::Stopped) {
+            let shares_dir =
+                node.layout.data_dir.as_ref().is_some_and(|dir| text.contains(&format!(" {dir}/")));
+            let own = self
+                .observed
+                .iter_mut()
+                .find(|server| server.node.is_some_and(|own| own.name() == node.node.name()));
+            if let Some(on_host) = own.and_then(|server| server.on_host.as_mut()).filter(|_| shares_dir) {
+                on_host.shares_data_dir_with = Some(unit.clone());
+            }
+        }
+        let is_declared_group = self.nodes.iter().any(|node| node.node.group_dir() == group);
+        let is_selected = self.is_group_selected(&group);
+        if !is_due(&group) || !(is_declared_group || is_selected) {
+            return Ok(());
+        }
+        let name = if self.observed(&group, &node).is_some() {
+            format!("{address}:{}", ports.first().unwrap_or(&0))
+        } else {
+            node
+        };
+        let name = if self.observed(&group, &name).is_some() { unit.clone() } else { name };
+        let hosts = [address.clone()]
+            .into_iter()
+            .chain(self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address)))
+            .collect();
+        let mut server = Observed {
+            is_selected,
+            on_host: Some(OnHost { unit: state, ..OnHost::default() }),
+            ..undeclared(group, name, hosts, ports)
+        };
+        self.leftovers.insert((server.group.clone(), server.name.clone()), (host, unit));
+        if state == UnitState::Active {
+            server = self.read_undeclared(server)?;
+        }
+        self.observed.push(server);
+        Ok(())
+    }
+
+    /// Logs in as on the declared servers of its deployment. Without a role in it, only its unit matters.
+    fn read_undeclared(&mut self, mut server: Observed<'a>) -> Result<Observed<'a>, HostError> {
+        let has_roles = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, _) if !matches!(deployment.topology, Topology::Standalone));
+        let peers = self
+            .nodes
+            .iter()
+            .zip(&self.logins)
+            .filter(|(node, _)| node.node.group_dir() == server.group && has_roles(&node.node));
+        let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
+            return Ok(server);
+        };
+        let moved = |way: &ConnectOptions| {
+            let port = if way.tls.is_some() { server.ports.last() } else { server.ports.first() };
+            way.at(&server.hosts[0], port.copied().unwrap_or_default())
+        };
+        let host = self.hosts.get(&server.hosts[0]).and_then(Option::as_deref);
+        let (state, options) =
+            self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
+        server.state = state;
+        self.connections
+            .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
+        Ok(server)
+    }
+}
+
+fn undeclared<'m>(group: String, name: String, hosts: Vec<String>, ports: Vec<u16>) -> Observed<'m> {
+    let state = NodeState::Unknown(cachewright_live::Error::Unsupported("it is not in the spec".to_owned()));
+    Observed {
+        group,
+        name,
+        node: None,
+        is_selected: false,
+        hosts,
+        ports,
+        state,
+        changes: Vec::new(),
+        accepts_requirepass: false,
+        on_host: None,
+    }
+}
+
+/// Whether the default user has a password with this hash.
+fn accepts(state: &NodeState, hash: &str) -> bool {
+    let NodeState::Server(server) = state else { return false };
+    let mut lines = server.users.iter().flat_map(|users| &users.0).map(|line| String::from_utf8_lossy(line));
+    lines.any(|line| line.starts_with("user default ") && line.contains(hash))
+}

@@ -1,0 +1,106 @@
+//! What must be true before anything changes: the hosts have what the plan needs, and no other run is under way.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cachewright_live::ClientError;
+use cachewright_model::AnyNode;
+
+use super::fleet::Fleet;
+use super::host::HostError;
+use super::{Error, HostProblem};
+use crate::change::Subject;
+use crate::plan::{Operation, Step};
+
+/// The start of the name of our connections.
+const CLIENT_NAME: &str = "cachewright-apply:";
+/// A connection that is idle for longer may belong to a run that has lost its network.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(45);
+
+impl Fleet<'_> {
+    /// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
+    pub fn preflight(&self, steps: &[Step]) -> Result<(), Error> {
+        let needs_host = |step: &&Step| {
+            matches!(step.operation, Operation::Install | Operation::Start | Operation::Restart(_))
+        };
+        let names: BTreeSet<(&str, &str)> = steps
+            .iter()
+            .filter(needs_host)
+            .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
+            .collect();
+        let mut problems: BTreeSet<HostProblem> =
+            self.secret_problems.iter().filter(|_| !names.is_empty()).cloned().collect();
+        for (group, name) in names {
+            let Some((node, host)) =
+                self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)))
+            else {
+                continue;
+            };
+            let mut found = node.check_host(host).map_err(|error| self.host_error(node, &error))?;
+            if matches!(node.node, AnyNode::Server(deployment, _) if !deployment.users.is_empty() && deployment.admin().is_none())
+                && self.access.login.as_ref().is_none_or(|login| login.user.is_none())
+            {
+                found.push(format!("`{group}` has no user that may change its servers: declare one with `rules = \"~* +@all\"`"));
+            }
+            // `start.sh` would refuse until the running server has the new value. Each restart is checked again.
+            let changes_aof = self.observed(group, name).is_some_and(|server| {
+                server
+                    .changes
+                    .iter()
+                    .any(|change| matches!(&change.subject, Subject::Setting(name) if name == "appendonly"))
+            });
+            if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()
+            {
+                match node.check_start(host, self.seed(node).as_deref()) {
+                    Err(HostError::Failed(reason)) => {
+                        found.push(format!("{group}/{name}: {}", self.redact(&reason)));
+                    }
+                    Err(error) => return Err(self.host_error(node, &error)),
+                    Ok(()) => {}
+                }
+            }
+            problems.extend(found.into_iter().map(|text| self.problem(node, text)));
+        }
+        if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
+    }
+
+    pub(super) fn client_name() -> String {
+        let machine = rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .replace(|c: char| !c.is_ascii_graphic(), "-");
+        format!("{CLIENT_NAME}{}@{machine}", std::process::id())
+    }
+
+    /// Keeps a named connection to each server of a group, and fails if another run has one. The lock on the hosts does not
+    /// cover runs without ssh.
+    pub(super) fn claim(&mut self, group: &str) -> Result<(), Error> {
+        let servers =
+            self.observed.iter().filter(|server| server.group == group && server.server().is_some());
+        let keys: Vec<_> = servers.map(|server| (server.group.clone(), server.name.clone())).collect();
+        for key in keys {
+            if self.claims.get_mut(&key).is_some_and(|client| client.command(&["PING"]).is_ok()) {
+                continue;
+            }
+            let Ok(mut client) = self.client(&key.0, &key.1) else { continue };
+            let list = client
+                .query_strings(&["CLIENT", "LIST", "TYPE", "normal"])
+                .map_err(|_: ClientError| ())
+                .unwrap_or_default()
+                .concat();
+            if let Some(other) = list.lines().find_map(other_run) {
+                return Err(Error::Locked(format!("process {}", other.replacen('@', " on ", 1))));
+            }
+            self.claims.insert(key, client);
+        }
+        Ok(())
+    }
+}
+
+/// The run that a line of `CLIENT LIST` belongs to, unless it is this one.
+fn other_run(line: &str) -> Option<&str> {
+    let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
+    let name = field("name=").filter(|name| *name != Fleet::client_name())?;
+    (field("idle=")?.parse::<u64>().ok()? < CLAIM_TIMEOUT.as_secs())
+        .then_some(name.strip_prefix(CLIENT_NAME)?)
+}

@@ -1,0 +1,184 @@
+//! Finds the value of each secret.
+//!
+//! What a host's administrator provides comes first: files, credentials, environment files. Then comes this machine's
+//! environment, and then what an earlier run has installed. So a change that has nothing to do with secrets needs none.
+
+use std::collections::BTreeMap;
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{Secret, SecretSource};
+use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::text::env_file::EnvFile;
+
+use super::host::{Host, HostError};
+use super::node::DeclaredNode;
+
+/// The file in a data directory from which `start.sh` reads `NAME=value` lines.
+pub(super) const SECRETS_FILE: &str = "secrets.env";
+
+type Secrets = BTreeMap<SecretRef, Secret>;
+
+#[derive(Default)]
+pub(super) struct NodeSecrets {
+    pub(super) wanted: Secrets,
+    /// What the host provides, and `apply` must not write.
+    provided: Secrets,
+    /// Whether the host provides the whole secrets file.
+    is_file_provided: bool,
+    installed: Secrets,
+    /// The `requirepass` of the working file.
+    saved_password: Option<Secret>,
+    /// The users with all commands in the installed ACL file. The spec may no longer have them.
+    pub(super) saved_admins: Vec<String>,
+}
+
+impl SecretSource for NodeSecrets {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
+        self.wanted.get(reference).cloned()
+    }
+}
+
+fn parse(text: &[u8]) -> Secrets {
+    let variable = |line: &[u8]| {
+        let (name, value) = line.split_at(line.iter().position(|byte| *byte == b'=')?);
+        Some((SecretRef::Env(String::from_utf8(name.to_vec()).ok()?), Secret(value[1..].to_vec())))
+    };
+    text.split(|byte| *byte == b'\n').filter_map(variable).collect()
+}
+
+fn format<'s>(secrets: impl IntoIterator<Item = (&'s SecretRef, &'s Secret)>) -> Vec<u8> {
+    let line = |(reference, value): (&SecretRef, &Secret)| match reference {
+        SecretRef::Env(name) => [name.as_bytes(), b"=", &value.0, b"\n"].concat(),
+        SecretRef::File(_) => Vec::new(),
+    };
+    secrets.into_iter().flat_map(line).collect()
+}
+
+impl NodeSecrets {
+    pub(super) fn read(node: &DeclaredNode<'_>, host: &dyn Host) -> Result<Self, HostError> {
+        let from_unit = host.provided_secrets(&node.layout.unit)?;
+        let mut provided = from_unit.secrets_file.as_deref().map(parse).unwrap_or_default();
+        for entry in EnvFile::parse(from_unit.environment).entries() {
+            provided.insert(
+                SecretRef::Env(entry.name.to_string_lossy().into_owned()),
+                Secret(entry.value.value.clone()),
+            );
+        }
+        for reference in node.secret_references() {
+            if let SecretRef::File(path) = reference
+                && let Some(mut bytes) = node.read(path)
+            {
+                bytes.pop_if(|byte| *byte == b'\n');
+                provided.insert(reference.clone(), Secret(bytes));
+            }
+        }
+        let own_file = |name| node.data_file(name).and_then(|path| node.read(&path)).unwrap_or_default();
+        let working = ConfDoc::parse(own_file(node.layout.conf_file));
+        let password = working.directives().filter(|(_, line)| line.has_name("requirepass")).last();
+        let users = node.read(&format!("{}/users.acl", node.layout.install_dir)).unwrap_or_default();
+        let users = String::from_utf8_lossy(&users);
+        let admins = users
+            .lines()
+            .filter(|line| line.starts_with("user ") && line.contains(" +@all") && !line.contains(" -"));
+        Ok(NodeSecrets {
+            saved_admins: admins.filter_map(|line| Some(line.split(' ').nth(1)?.to_owned())).collect(),
+            wanted: Secrets::new(),
+            provided,
+            is_file_provided: from_unit.secrets_file.is_some(),
+            installed: parse(&own_file(SECRETS_FILE)),
+            saved_password: password.and_then(|(_, line)| Some(Secret(line.args.first()?.value.clone()))),
+        })
+    }
+
+    /// The secrets file with the wanted values, or `None` if it has them. Old names stay, for the previous files.
+    pub(super) fn updated_file(&self, current: Option<&[u8]>) -> Option<Vec<u8>> {
+        let mut all = parse(current.unwrap_or_default());
+        let before = format(&all);
+        all.extend(
+            self.wanted.clone().into_iter().filter(|(reference, _)| !self.provided.contains_key(reference)),
+        );
+        Some(format(&all)).filter(|after| *after != before)
+    }
+
+    pub(super) fn complete_file(&self) -> Vec<u8> {
+        format(&self.wanted)
+    }
+
+    /// What the server may still have as its passwords. All of them were meant for it.
+    pub(super) fn previous(&self) -> impl Iterator<Item = &Secret> {
+        self.installed.values().chain(&self.saved_password)
+    }
+}
+
+/// Sets the wanted secrets of all nodes. Returns the problems, each with the index of its node.
+pub(super) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) -> Vec<(usize, String)> {
+    let mut problems = Vec::new();
+    for index in 0..nodes.len() {
+        let mut wanted = Secrets::new();
+        for reference in nodes[index].secret_references() {
+            match value(&nodes[index], reference, nodes, local) {
+                Ok(value) => _ = wanted.insert(reference.clone(), value),
+                Err(problem) => problems.push((index, problem)),
+            }
+        }
+        nodes[index].secrets.wanted = wanted;
+    }
+    for (index, node) in nodes.iter().enumerate() {
+        for (reference, value) in &node.secrets.wanted {
+            let differs = |other: &&DeclaredNode<'_>| {
+                other.node.group_dir() == node.node.group_dir()
+                    && other.secrets.wanted.get(reference).is_some_and(|other| other != value)
+            };
+            if let Some(other) = nodes[..index].iter().find(differs) {
+                problems.push((
+                    index,
+                    format!(
+                        "the secret {reference} has another value than for {}: give it the same on all hosts",
+                        other.node.name()
+                    ),
+                ));
+            }
+        }
+    }
+    problems
+}
+
+fn value(
+    node: &DeclaredNode<'_>,
+    reference: &SecretRef,
+    all: &[DeclaredNode<'_>],
+    local: &dyn SecretSource,
+) -> Result<Secret, String> {
+    let is_set = |secret: &Secret| !secret.0.is_empty();
+    let (own, local) = (&node.secrets, local.get(reference).filter(is_set));
+    match (reference, own.provided.get(reference).cloned().filter(is_set)) {
+        (SecretRef::Env(name), Some(provided)) if local.as_ref().is_some_and(|local| *local != provided) => {
+            Err(format!(
+                "{name} has another value here than in the unit's drop-in: change it on the host, or unset it here"
+            ))
+        }
+        (_, Some(provided)) => Ok(provided),
+        (SecretRef::File(path), None) => local
+            .filter(|_| node.host.is_none())
+            .ok_or_else(|| format!("{} cannot read the secret {path}, or it is empty", node.service().user)),
+        (SecretRef::Env(name), None) if own.is_file_provided => {
+            Err(format!("the secrets file in the unit's drop-in has no {name}"))
+        }
+        (SecretRef::Env(name), None) => {
+            let mut others: Vec<&DeclaredNode<'_>> = all.iter().collect();
+            others.sort_by_key(|other| {
+                (other.node.name() != node.node.name(), other.node.group_dir() != node.node.group_dir())
+            });
+            let installed = others.iter().find_map(|other| other.secrets.installed.get(reference)).cloned();
+            match local.or(installed) {
+                Some(value) if value.0.contains(&b'\n') => {
+                    Err(format!("{name} has a line break, which a secrets file cannot hold"))
+                }
+                Some(value) => Ok(value),
+                None => Err(format!(
+                    "the secret {name} is missing: set this environment variable, or add it to the file in CACHEWRIGHT_SECRETS"
+                )),
+            }
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Moves slots between the primaries of a cluster, key by key.
+//!
+//! An open slot is a valid state: clients follow `ASK`. So this can be interrupted anywhere, and repeated.
+
+use ::redis::{Value, from_redis_value};
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
+use cachewright_model::Slots;
+use cachewright_servers::catalog::Engine;
+
+use super::execute::{StepError, node_id, words};
+use super::fleet::{Fleet, in_parallel};
+use crate::plan::Group;
+
+/// Slots that are open at the same time. Commands with several keys in them get `TRYAGAIN` meanwhile.
+const MAX_OPEN_SLOTS: usize = 64;
+/// `MIGRATE` blocks both servers, so each round trip moves at most this many keys and, going by their average size, bytes.
+const MAX_KEYS: u64 = 1000;
+const MAX_BYTES: u64 = 4 << 20;
+/// Well below the default `cluster-node-timeout`, because the source does not answer while it waits.
+const MIGRATE_TIMEOUT_MILLISECONDS: &str = "5000";
+
+/// Valkey runs one `CLUSTER SETSLOT` per connection at a time: it waits for its replicas, and saves `nodes.conf`. Redis runs
+/// a whole pipeline at once.
+const VALKEY_CONNECTIONS: usize = 16;
+
+struct Migration {
+    source: Vec<RedisClient>,
+    target: Vec<RedisClient>,
+    source_id: String,
+    target_id: String,
+    /// The address of the target.
+    address: Vec<String>,
+    /// `AUTH2 user password`, or empty.
+    login: Vec<Vec<u8>>,
+    /// The databases of the source. Only Valkey 9 has more than one in a cluster.
+    databases: Vec<String>,
+    /// For each round trip.
+    max_keys: u64,
+}
+
+fn decode<T: ::redis::FromRedisValue>(replies: Vec<Value>) -> Result<T, ClientError> {
+    from_redis_value(Value::Array(replies)).map_err(|_| ClientError::Malformed("a command about slots"))
+}
+
+fn set_slots(clients: &mut [RedisClient], slots: &[String], state: &[&str]) -> Result<(), ClientError> {
+    let shares = slots.chunks(slots.len().div_ceil(clients.len()).max(1));
+    let jobs: Vec<_> = clients.iter_mut().zip(shares).collect();
+    let send = |(client, slots): (&mut RedisClient, &[String])| {
+        client.pipeline(slots.iter().map(|slot| [&["CLUSTER", "SETSLOT", slot], state].concat())).map(drop)
+    };
+    in_parallel(jobs, VALKEY_CONNECTIONS, send).into_iter().collect()
+}
+
+impl Fleet<'_> {
+    pub(super) fn move_slots(
+        &self,
+        group: &Group,
+        from: &str,
+        to: &str,
+        slots: &Slots,
+    ) -> Result<(), StepError> {
+        let is_valkey =
+            self.deployment(&group.name).is_some_and(|deployment| deployment.target.engine == Engine::Valkey);
+        let count = if is_valkey { VALKEY_CONNECTIONS } else { 1 };
+        let connect =
+            |name| (0..count).map(|_| self.client(&group.name, name)).collect::<Result<Vec<_>, _>>();
+        let (mut source, mut target) = (connect(from)?, connect(to)?);
+        let owns = |name: &str, slot: u16| {
+            group
+                .member(name)
+                .and_then(|member| member.cluster.as_ref())
+                .is_some_and(|state| state.slots.contains(slot))
+        };
+        let matching = |filter: &dyn Fn(&u16) -> bool| -> Vec<String> {
+            slots.iter().filter(filter).map(|slot| slot.to_string()).collect()
+        };
+        let is_pending = |slot: &u16| owns(from, *slot) && !owns(to, *slot);
+        // What an interrupted run has already handed over only needs to be closed.
+        let handed_over = matching(&|slot| !is_pending(slot));
+        set_slots(&mut target, &handed_over, &["STABLE"])?;
+        set_slots(&mut source, &handed_over, &["STABLE"])?;
+
+        let login = self
+            .connections
+            .get(&(group.name.clone(), to.to_owned()))
+            .and_then(|options| options.login.as_ref());
+        let fields = self
+            .observed(&group.name, from)
+            .and_then(|server| server.state.info_fields())
+            .into_iter()
+            .flatten();
+        let databases = fields
+            .filter_map(|(name, _)| name.strip_prefix("db")?.parse().ok())
+            .filter(|number: &u32| *number > 0);
+        let [keys]: [u64; 1] = decode(source[0].pipeline([["DBSIZE"]])?)?;
+        let bytes = group.member(from).map_or(0, |member| member.data.dataset_size);
+        let mut migration = Migration {
+            source,
+            max_keys: (MAX_BYTES * keys / bytes.max(1)).clamp(1, MAX_KEYS),
+            target,
+            source_id: node_id(group, from)?.to_owned(),
+            target_id: node_id(group, to)?.to_owned(),
+            address: self.cluster_address(group, to)?,
+            login: login.map_or_else(Vec::new, |login| {
+                vec![
+                    b"AUTH2".to_vec(),
+                    login.user.as_deref().unwrap_or("default").into(),
+                    login.password.0.clone(),
+                ]
+            }),
+            databases: [0].into_iter().chain(databases).map(|number| number.to_string()).collect(),
+        };
+        migration.copy_functions()?;
+        for chunk in matching(&is_pending).chunks(MAX_OPEN_SLOTS) {
+            let counts: Vec<u64> = decode(
+                migration.source[0]
+                    .pipeline(chunk.iter().map(|slot| ["CLUSTER", "COUNTKEYSINSLOT", slot]))?,
+            )?;
+            let largest = counts.into_iter().max().filter(|count| *count > 0);
+            let size = largest
+                .and_then(|largest| usize::try_from(migration.max_keys / largest).ok())
+                .unwrap_or(MAX_OPEN_SLOTS)
+                .max(1);
+            chunk.chunks(size).try_for_each(|batch| migration.move_batch(batch))?;
+        }
+        self.hasten_gossip(&group.name, to)
+    }
+}
+
+impl Migration {
+    /// A new primary has none of the cluster's functions. Versions before 7.0 refuse `FUNCTION`.
+    fn copy_functions(&mut self) -> Result<(), ClientError> {
+        let has_none = |client: &mut RedisClient| {
+            client.query_strings(&["FUNCTION", "LIST"]).map(|list| list.is_empty())
+        };
+        if has_none(&mut self.source[0]) == Ok(false) && has_none(&mut self.target[0]) == Ok(true) {
+            let [dump]: [Vec<u8>; 1] = decode(self.source[0].pipeline([["FUNCTION", "DUMP"]])?)?;
+            self.target[0].command(&[b"FUNCTION".to_vec(), b"RESTORE".to_vec(), dump])?;
+        }
+        Ok(())
+    }
+
+    fn move_batch(&mut self, slots: &[String]) -> Result<(), ClientError> {
+        set_slots(&mut self.target, slots, &["IMPORTING", &self.source_id])?;
+        set_slots(&mut self.source, slots, &["MIGRATING", &self.target_id])?;
+        for database in self.databases.clone() {
+            if self.databases.len() > 1 {
+                self.source[0].command(&["SELECT", &database])?;
+            }
+            self.move_keys(slots, &database)?;
+        }
+        // The target first: if we stop here, its higher epoch still convinces the others.
+        set_slots(&mut self.target, slots, &["NODE", &self.target_id])?;
+        match set_slots(&mut self.source, slots, &["NODE", &self.target_id]) {
+            // A primary that has lost its last slot becomes a replica, and replicas refuse this.
+            Err(ClientError::Rejected(reply)) if reply.contains("SETSLOT only with") => Ok(()),
+            result => result,
+        }
+    }
+
+    fn move_keys(&mut self, slots: &[String], database: &str) -> Result<(), ClientError> {
+        // `REPLACE`, because after a timeout both may have a key. Clients use the one on the source.
+        let options = words(&[
+            "MIGRATE",
+            &self.address[0],
+            &self.address[1],
+            "",
+            database,
+            MIGRATE_TIMEOUT_MILLISECONDS,
+            "REPLACE",
+        ]);
+        let head = [options, self.login.clone(), words(&["KEYS"])].concat();
+        let count = self.max_keys.div_ceil(slots.len() as u64).to_string();
+        loop {
+            let requests = slots.iter().map(|slot| ["CLUSTER", "GETKEYSINSLOT", slot, &count]);
+            let mut keys: Vec<Vec<Vec<u8>>> = decode(self.source[0].pipeline(requests)?)?;
+            keys.retain(|keys| !keys.is_empty());
+            if keys.is_empty() {
+                return Ok(());
+            }
+            self.source[0].pipeline(keys.into_iter().map(|keys| [head.clone(), keys].concat()))?;
+        }
+    }
+}

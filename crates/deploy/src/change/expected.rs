@@ -1,0 +1,171 @@
+//! The state that a server reports after a start with its rendered files. This is how `diff` compares two specs in the
+//! same way as a spec with running servers.
+
+use std::collections::BTreeMap;
+
+use cachewright_live::{Identity, LiveSettings, MemcachedState, NodeState, SentinelState, ServerState};
+use cachewright_model::{
+    AnyNode, Deployment, ExpectedValue, Model, Node, Sentinel, SentinelSet, Setting, readable_config,
+};
+use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directives};
+use cachewright_servers::catalog::{Target, Version, directive};
+use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+
+use super::group::roles;
+use super::memcached;
+use super::secrets::SecretCache;
+use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
+use super::users::{DeclaredUsers, channels_open, expected_users};
+
+/// The expected state of `node`. It is reported with the engine and version of `compared_with`, so that only settings
+/// and users differ.
+pub(crate) fn expected(
+    model: &Model,
+    node: &AnyNode<'_>,
+    compared_with: &AnyNode<'_>,
+    secrets: &SecretCache<'_>,
+) -> NodeState {
+    let target = match compared_with {
+        AnyNode::Server(deployment, _) => deployment.target,
+        AnyNode::Sentinel(set, _) => set.target,
+        AnyNode::Memcached(deployment, _) => deployment.target,
+    };
+    let sentinel = matches!(node, AnyNode::Sentinel(..));
+    let identity =
+        Identity { engine: target.engine, version: target.versions.last, fork: None, is_sentinel: sentinel };
+    match node {
+        AnyNode::Server(deployment, node) => {
+            let channels = compared_with.setting("acl-pubsub-default");
+            NodeState::Server(Box::new(expected_server_state(
+                deployment, node, target, identity, channels, secrets,
+            )))
+        }
+        AnyNode::Sentinel(set, node) => {
+            NodeState::Sentinel(Box::new(self::expected_sentinel_state(model, set, node, identity, secrets)))
+        }
+        AnyNode::Memcached(deployment, node) => {
+            // Defaults differ between versions.
+            let rows = memcached::expected_stats(node, deployment.target.versions.last).into_iter();
+            let settings = Some(rows.map(|(name, row)| (name.to_owned(), row.printed)).collect());
+            let stats = BTreeMap::new();
+            NodeState::Memcached(Box::new(MemcachedState { stats, settings, certificate: None, identity }))
+        }
+    }
+}
+
+fn expected_server_state(
+    deployment: &Deployment,
+    node: &Node,
+    target: Target,
+    identity: Identity,
+    channels: Option<&Setting>,
+    secrets: &SecretCache<'_>,
+) -> ServerState {
+    let mut settings = Vec::new();
+    for row in readable_config(deployment, node, deployment.target.versions.last) {
+        // Use the new engine's directive, because `identity.version` is a version number of that engine.
+        let directive = directive(target, row.directive.name).unwrap_or(row.directive);
+        let printed = match &row.expected {
+            ExpectedValue::Value(value) | ExpectedValue::RuntimeDependent(_, Some(value)) => {
+                value.to_config_get(directive, identity.version)
+            }
+            ExpectedValue::Secret(reference) => {
+                secrets.get(reference).map(|secret| secret.0).unwrap_or_default()
+            }
+            ExpectedValue::RuntimeDependent(_, None) => continue,
+        };
+        // Other versions may use another name.
+        let names = row.directive.revisions.iter().map(|facts| facts.name);
+        settings.extend(names.map(|name| (name, printed.clone())));
+    }
+    let users = DeclaredUsers::for_server(deployment, node, deployment.target.engine);
+    // Default channel permissions depend on the version. Channel rules were added in 6.2.
+    let old = &deployment.target;
+    let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
+    let allowed_all_channels =
+        old.version < Version::new(6, 2, 0) || channels_open(users.acl_pubsub_default, &old);
+    let rule = if allowed_all_channels { AclRule::AllChannels } else { AclRule::ResetChannels };
+    let channels = (allowed_all_channels != channels_open(channels, &identity)).then_some(rule);
+    ServerState {
+        info: BTreeMap::new(),
+        settings: Ok(settings.into_iter().collect()),
+        users: Ok(acl_list(&users, identity.version, channels.as_ref(), secrets)),
+        cluster_nodes: None,
+        cluster_info: None,
+        certificate: None,
+        identity,
+    }
+}
+
+/// Users as `ACL LIST` prints them, with an explicit rule for channels if there is one.
+fn acl_list(
+    users: &DeclaredUsers<'_>,
+    version: Version,
+    channels: Option<&AclRule>,
+    secrets: &SecretCache<'_>,
+) -> Sensitive<Vec<Vec<u8>>> {
+    let accounts = expected_users(users, version, secrets).into_iter();
+    let lines = accounts.filter_map(|(name, account)| {
+        let mut rules = account.rules;
+        // A disabled user has no use for channels.
+        let is_on = rules.first() == Some(&AclRule::On);
+        rules.splice(1..1, channels.filter(|_| is_on).cloned());
+        write_acl_line(&name, &rules).ok()
+    });
+    Sensitive(lines.collect())
+}
+
+fn expected_sentinel_state(
+    model: &Model,
+    set: &SentinelSet,
+    sentinel: &Sentinel,
+    identity: Identity,
+    secrets: &SecretCache<'_>,
+) -> SentinelState {
+    let version = identity.version;
+    let supported_directives =
+        || directives(set.target).iter().filter_map(|directive| Some((directive, directive.at(version)?)));
+    let globals = set.global_directives_for(sentinel);
+    let mut settings: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
+    for (directive, facts) in supported_directives()
+        .filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
+    {
+        let declared = globals.iter().find(|setting| has_name(directive, &setting.name)).copied();
+        let secret = declared.and_then(Setting::secret).and_then(|reference| secrets.get(reference));
+        let text =
+            secret.map_or_else(|| value_or_default(declared, facts).as_bytes().to_vec(), |secret| secret.0);
+        settings.insert(facts.name, text);
+    }
+    settings.extend(loglevel(set, sentinel, version).map(|level| (LOGLEVEL, level.into_bytes())));
+    let mut monitored = BTreeMap::new();
+    for (deployment, primary, monitor) in model.monitored_deployments(set) {
+        let Some(primary) = deployment.nodes.get(primary) else { continue };
+        let (host, port) = roles::monitored_address(model, deployment, primary);
+        let mut fields = BTreeMap::from([
+            ("ip".to_owned(), host),
+            ("port".to_owned(), port.to_string()),
+            ("flags".to_owned(), "master".to_owned()),
+            ("quorum".to_owned(), monitor.quorum.value.to_string()),
+        ]);
+        for (directive, facts) in supported_directives()
+            .filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
+        {
+            let declared = monitor.settings.list().find(|setting| has_name(directive, &setting.name));
+            fields
+                .entry(facts.name.to_owned())
+                .or_insert_with(|| value_or_default(declared, facts).to_owned());
+        }
+        monitored.insert(monitor.master_name.clone(), fields);
+    }
+    let has_users = behaviour(set.target, version).is_some_and(|features| features.users);
+    let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
+    SentinelState {
+        info: BTreeMap::new(),
+        monitored: Ok(monitored),
+        peers: BTreeMap::new(),
+        settings: Ok(settings.into_iter().collect::<LiveSettings>()),
+        users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),
+        certificate: None,
+        identity,
+    }
+}

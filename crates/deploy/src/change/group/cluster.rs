@@ -1,0 +1,406 @@
+//! Compares clusters: whether every node is in its shard, every slot is served by the right shard, and there are no
+//! unknown nodes. The servers choose the primary of a shard, so a failover is not drift.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use cachewright_live::{ClusterNode, ServerState, cluster_nodes};
+use cachewright_model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
+use cachewright_render::{meet_address, port_setting};
+
+use super::roles::{ObservedServer, broken_link_advice, is_syncing, mark_as_syncing, same_host};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
+
+/// A node that answered, and its view of the cluster.
+struct ObservedMember<'s> {
+    server: ObservedServer<'s>,
+    /// The line of its `CLUSTER NODES` reply that has the `myself` flag.
+    myself: ClusterNode,
+    /// All nodes that it knows, including itself.
+    known_nodes: Vec<ClusterNode>,
+}
+
+/// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
+pub(crate) fn compare(
+    model: &Model,
+    deployment: &Deployment,
+    servers: &[ObservedServer<'_>],
+    reports: &[NodeReport<'_>],
+) -> Vec<(usize, Change)> {
+    let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
+    let mut out = Vec::new();
+    let mut members = Vec::new();
+    for server in servers {
+        match parse_member(*server) {
+            Ok(member) => members.push(member),
+            Err(reason) => out.push((server.report_index, Change::unreadable(Subject::Cluster, reason))),
+        }
+    }
+    let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
+    let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
+    let cluster =
+        ClusterComparison { model, deployment, shards, members, unchecked_nodes: unobserved, reports };
+    cluster.compare(&mut out);
+    out
+}
+
+fn parse_member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
+    let reply = match &server.reported.cluster_nodes {
+        Some(Ok(text)) => text,
+        Some(Err(error)) => return Err(format!("CLUSTER NODES: {error}")),
+        None => return Err("it was not asked for its cluster nodes".to_owned()),
+    };
+    let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
+    let known = cluster_nodes(reply).ok_or_else(unreadable)?;
+    let myself = known.iter().find(|node| node.has_flag("myself")).cloned().ok_or_else(unreadable)?;
+    Ok(ObservedMember { server, myself, known_nodes: known })
+}
+
+struct ClusterComparison<'s> {
+    model: &'s Model,
+    deployment: &'s Deployment,
+    shards: &'s [Shard],
+    members: Vec<ObservedMember<'s>>,
+    /// Declared nodes that could not be checked.
+    unchecked_nodes: Vec<&'s Node>,
+    /// The differences of each server.
+    reports: &'s [NodeReport<'s>],
+}
+
+impl<'s> ClusterComparison<'s> {
+    fn compare(&self, out: &mut Vec<(usize, Change)>) {
+        let joined = self.joined_ids();
+        let formed = joined.len() > 1;
+        for member in &self.members {
+            if !joined.contains(member.myself.id.as_str()) {
+                let live = if member.known_nodes.len() > 1 { "unknown to the others" } else { "alone" };
+                let reason = if formed { "adds it" } else { "forms the cluster" };
+                let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
+                out.push((member.server.report_index, difference.action(apply_action(reason))));
+            }
+        }
+        let joined: Vec<&ObservedMember<'s>> =
+            self.members.iter().filter(|member| joined.contains(member.myself.id.as_str())).collect();
+        let primaries = self.primaries(&joined);
+        self.compare_shards(&joined, &primaries, out);
+        let unserved = self.compare_slots(&joined, &primaries, out);
+        self.report_unknown_nodes(&joined, out);
+        for member in &joined {
+            self.report_open_slots(member, out);
+        }
+        // If nodes are missing or slots are not served, this explains why the cluster is down. Report its state only
+        // otherwise.
+        let is_explained = unserved || joined.len() < self.members.len();
+        let states = joined.iter().filter_map(|member| self.check_cluster_state(member));
+        out.extend(states.filter(|(_, change)| !is_explained || change.class == ChangeClass::Unreadable));
+        out.extend(joined.iter().filter_map(|member| self.check_replication_link(member, &joined)));
+    }
+
+    fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
+        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
+        Change::new(subject, ChangeClass::Changed, to_value(wanted), to_value(live))
+            .with_span(Some(self.deployment.name.span))
+    }
+
+    /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
+    fn joined_ids(&self) -> BTreeSet<&str> {
+        let known: Vec<(&str, HashSet<&str>)> = self
+            .members
+            .iter()
+            .map(|member| {
+                let ids = member.known_nodes.iter().map(|node| node.id.as_str()).collect();
+                (member.myself.id.as_str(), ids)
+            })
+            .collect();
+        let groups = known.iter().map(|(id, peers)| {
+            let others = known.iter().filter(|(other, known)| peers.contains(other) && known.contains(id));
+            others.map(|(other, _)| *other).collect::<Vec<_>>()
+        });
+        // Ties go to the first group, which keeps the result deterministic.
+        groups
+            .fold(Vec::new(), |best, group| if group.len() > best.len() { group } else { best })
+            .into_iter()
+            .collect()
+    }
+
+    /// The ID of each shard's primary: the one that most of the shard's nodes replicate from.
+    fn primaries(&self, joined: &[&ObservedMember<'s>]) -> Vec<Option<String>> {
+        let primary = |shard: &Shard| {
+            let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+            // A primary with slots counts more than an empty one.
+            let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.is_empty());
+            for member in joined.iter().filter(|member| self.is_in_shard(member.server.node, shard)) {
+                *votes.entry(member.myself.shard_primary_id()).or_default() += weight(&member.myself);
+            }
+            // For nodes that could not be checked, use what others know about them.
+            for declared in self.unchecked_nodes.iter().filter(|declared| self.is_in_shard(declared, shard)) {
+                let mut known = joined.first().into_iter().flat_map(|member| &member.known_nodes);
+                if let Some(node) = known.find(|node| self.has_address(declared, node)) {
+                    *votes.entry(node.shard_primary_id()).or_default() += weight(node);
+                }
+            }
+            votes.into_iter().max_by_key(|(_, votes)| *votes).map(|(id, _)| id.to_owned())
+        };
+        self.shards.iter().map(primary).collect()
+    }
+
+    /// Whether a node is declared in a shard.
+    fn is_in_shard(&self, node: &Node, shard: &Shard) -> bool {
+        let indexes = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
+        indexes.filter_map(|index| self.deployment.nodes.get(index)).any(|declared| declared.id == node.id)
+    }
+
+    /// Reports nodes that are not in their declared shard.
+    fn compare_shards(
+        &self,
+        joined: &[&ObservedMember<'s>],
+        primaries: &[Option<String>],
+        out: &mut Vec<(usize, Change)>,
+    ) {
+        for member in joined {
+            let Some(index) =
+                self.shards.iter().position(|shard| self.is_in_shard(member.server.node, shard))
+            else {
+                continue;
+            };
+            if primaries[index].as_deref().is_none_or(|primary| primary == member.myself.shard_primary_id()) {
+                continue;
+            }
+            let wanted = format!("shard {}", self.shards[index].id.0);
+            let live = match primaries
+                .iter()
+                .position(|other| other.as_deref() == Some(member.myself.shard_primary_id()))
+            {
+                Some(other) => format!("shard {}", self.shards[other].id.0),
+                None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
+                    "a primary without slots".to_owned()
+                }
+                None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
+            };
+            let action = if member.myself.slots.is_empty() {
+                apply_action("moves it to its shard")
+            } else {
+                apply_action("moves its slots to the shards that should have them")
+            };
+            let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
+            // A replica migrates only if its old primary keeps another one.
+            let has_others = member.known_nodes.iter().any(|node| node.primary_id == primaries[index]);
+            let migrated = member.myself.primary_id.is_some() && allows_migration(member) && has_others;
+            let difference = if migrated {
+                Change { class: ChangeClass::Expected, ..difference }.note(
+                    "replicas move to a primary that has lost its own (cluster-allow-replica-migration)",
+                )
+            } else {
+                difference
+            };
+            out.push((member.server.report_index, difference));
+        }
+    }
+
+    /// Reports slots that are not served by their shard, at the primary of that shard. Returns whether some are not
+    /// served at all.
+    fn compare_slots(
+        &self,
+        joined: &[&ObservedMember<'s>],
+        primaries: &[Option<String>],
+        out: &mut Vec<(usize, Change)>,
+    ) -> bool {
+        let mut unserved = false;
+        // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
+        let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT.into()];
+        let known = joined.iter().flat_map(|member| &member.known_nodes);
+        let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
+        let others = known.filter(|node| !observed.contains(node.id.as_str()));
+        for node in others.chain(joined.iter().map(|member| &member.myself)) {
+            for slot in node.slots.iter().flat_map(|range| range.first..=range.last) {
+                if let Some(owner) = owner.get_mut(usize::from(slot)) {
+                    *owner = Some(node.id.as_str());
+                }
+            }
+        }
+        // A single node, or one that knows no others, says nothing about the slots of other nodes.
+        let formed = joined.len() > 1;
+        for (shard, primary) in self.shards.iter().zip(primaries) {
+            // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
+            // of all.
+            let shard_members = || joined.iter().filter(|member| self.is_in_shard(member.server.node, shard));
+            let at_primary =
+                shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
+            let reporter =
+                at_primary.or_else(|| shard_members().next()).or_else(|| joined.first().filter(|_| formed));
+            let Some(reporter) = reporter else { continue };
+            let is_known = primary.is_some();
+            let primary = primary.as_deref().unwrap_or_default();
+            let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
+            for slot in shard.slots.0.iter().flat_map(|range| range.first..=range.last) {
+                let actual_owner = owner.get(usize::from(slot)).copied().flatten();
+                // Without a known primary, any node may be the right one.
+                if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
+                    misplaced.entry(actual_owner).or_default().push(slot);
+                }
+            }
+            for (actual_owner, slots) in misplaced {
+                unserved |= actual_owner.is_none();
+                let wanted = format!("shard {}", shard.id.0);
+                let live = match actual_owner {
+                    None => "not served".to_owned(),
+                    Some(id) => match primaries.iter().position(|other| other.as_deref() == Some(id)) {
+                        Some(other) => format!("shard {}", self.shards[other].id.0),
+                        None => self.node_name(id),
+                    },
+                };
+                let action = match actual_owner {
+                    None => apply_action("assigns them if the cluster has no keys yet"),
+                    Some(_) => apply_action("moves them"),
+                };
+                let subject = Subject::Slots(slots.into_iter().collect::<Slots>().to_string());
+                out.push((
+                    reporter.server.report_index,
+                    self.changed(subject, &wanted, &live).action(action),
+                ));
+            }
+        }
+        unserved
+    }
+
+    /// Reports nodes that are not in the spec, once each.
+    fn report_unknown_nodes(&self, joined: &[&ObservedMember<'s>], out: &mut Vec<(usize, Change)>) {
+        let declared_ids: BTreeSet<&str> =
+            self.members.iter().map(|member| member.myself.id.as_str()).collect();
+        let mut reported = BTreeSet::new();
+        for member in joined {
+            for node in &member.known_nodes {
+                // Nodes without an address are removed automatically.
+                let is_temporary = node.has_flag("handshake") || node.has_flag("noaddr");
+                if is_temporary
+                    || declared_ids.contains(node.id.as_str())
+                    || !reported.insert(node.id.as_str())
+                    || self.unchecked_nodes.iter().any(|declared| self.has_address(declared, node))
+                {
+                    continue;
+                }
+                let address = format!("{}:{}", node.host, node.port);
+                let mut difference = Change::new(
+                    Subject::UnknownNode(address),
+                    ChangeClass::NotInSpec,
+                    ComparedValue::Absent,
+                    ComparedValue::Text(format!("node {}", node.id)),
+                )
+                .with_span(Some(self.deployment.name.span))
+                .action(Action::Manual(
+                    "declare it, or run `cachewright apply`, which removes it".to_owned(),
+                ));
+                if !node.slots.is_empty() {
+                    difference =
+                        difference.action(apply_action("moves its slots away")).note("it serves slots");
+                }
+                out.push((member.server.report_index, difference));
+            }
+        }
+    }
+
+    /// Whether a node of the cluster has the address of a declared node. Which of its ports is shown depends on the
+    /// connection.
+    fn has_address(&self, declared: &Node, node: &ClusterNode) -> bool {
+        let meet = meet_address(self.deployment, declared);
+        let host = meet.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
+        let setting = |name| port_setting(self.deployment, declared, name);
+        let other_ports =
+            ["port", "tls-port", "cluster-announce-port", "cluster-announce-tls-port"].map(setting);
+        let port = [meet.port, declared.port].contains(&node.port) || other_ports.contains(&Some(node.port));
+        port && (same_host(&host, &node.host) || host.parse::<std::net::IpAddr>().is_err())
+    }
+
+    /// Reports a replica whose link to its primary is down although the primary is reachable.
+    fn check_replication_link(
+        &self,
+        member: &ObservedMember<'s>,
+        joined: &[&ObservedMember<'s>],
+    ) -> Option<(usize, Change)> {
+        let info = &member.server.reported.info;
+        let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
+        let id = member.myself.primary_id.as_deref()?;
+        let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
+        let name = self.node_name(id);
+        let difference = self.changed(
+            Subject::Role,
+            &format!("replica of {name}"),
+            &format!("replica of {name}, link down"),
+        );
+        let is_replica =
+            |host: &str, port| port == member.myself.port && same_host(host, &member.myself.host);
+        let difference = if is_syncing(info, &primary.server.reported.info, is_replica) {
+            mark_as_syncing(difference)
+        } else {
+            difference.action(broken_link_advice(
+                self.deployment,
+                &member.server,
+                &primary.server,
+                self.reports,
+            ))
+        };
+        Some((member.server.report_index, difference))
+    }
+
+    /// Reports slots whose move was not finished.
+    fn report_open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
+        // From Valkey 8.0, replicas repeat the open slots of their primary.
+        for open in member.myself.open_slots.iter().filter(|_| member.myself.primary_id.is_none()) {
+            let other = self.node_name(&open.peer_id);
+            let live = if open.is_migrating {
+                format!("moving to {other}")
+            } else {
+                format!("moving here from {other}")
+            };
+            let action = apply_action("finishes it");
+            let subject = Subject::Slots(open.slot.to_string());
+            out.push((member.server.report_index, self.changed(subject, "not moving", &live).action(action)));
+        }
+    }
+
+    fn check_cluster_state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
+        let index = member.server.report_index;
+        match member.server.reported.cluster_info.as_ref()? {
+            Err(error) => {
+                Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {error}"))))
+            }
+            Ok(fields) => match fields.get("cluster_state").map(String::as_str) {
+                Some("ok") => None,
+                Some(state) => {
+                    let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
+                    Some((index, self.changed(Subject::Cluster, "ok", state).action(Action::Manual(action))))
+                }
+                None => Some((index, Change::unreadable(Subject::Cluster, "CLUSTER INFO has no state"))),
+            },
+        }
+    }
+
+    /// The name of a node in the spec, or else its address.
+    fn node_name(&self, id: &str) -> String {
+        if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
+            return member.server.node.id.to_string();
+        }
+        let mut known = self.members.iter().flat_map(|member| &member.known_nodes);
+        let Some(node) = known.find(|node| node.id == id) else { return format!("node {id}") };
+        match self.unchecked_nodes.iter().find(|declared| self.has_address(declared, node)) {
+            Some(declared) => declared.id.to_string(),
+            None => format!("the node at {}:{}", node.host, node.port),
+        }
+    }
+}
+
+/// Whether replicas may migrate to other shards (on by default; always before 7.0).
+fn allows_migration(member: &ObservedMember<'_>) -> bool {
+    let settings = member.server.reported.settings.as_ref();
+    !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
+}
+
+/// `effect` says what `apply` does about a difference.
+fn apply_action(effect: &str) -> Action {
+    Action::Manual(format!("run `cachewright apply`, which {effect}"))
+}
+
+/// Whether cluster mode is off on a server.
+pub(crate) fn is_disabled(reported: &ServerState) -> bool {
+    let settings = reported.settings.as_ref();
+    settings.is_ok_and(|settings| settings.get("cluster-enabled") == Some(b"no".as_slice()))
+}

@@ -1,0 +1,43 @@
+//! Compares what servers have in common: roles, cluster slots, and what sentinels monitor. The servers elect their
+//! primary, so this checks that they agree with each other.
+
+mod cluster;
+mod instances;
+pub(crate) mod monitor;
+pub(crate) mod roles;
+mod states;
+
+use std::collections::BTreeMap;
+
+use cachewright_live::NodeState;
+use cachewright_model::{AnyNode, Deployment, Model, Topology};
+
+use self::roles::ObservedServer;
+use crate::change::NodeReport;
+
+/// Compares the servers of each deployment with each other, and adds the differences to `reports`.
+pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
+    let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
+    for (index, (node, state)) in states.iter().enumerate() {
+        if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state)
+            && deployment.managed.is_none()
+        {
+            let (_, servers) =
+                groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
+            servers.push(ObservedServer { report_index: index, node, reported });
+        }
+    }
+    for (deployment, mut servers) in groups.into_values() {
+        let mut found = roles::compare(model, deployment, &servers, reports);
+        if matches!(deployment.topology, Topology::Cluster { .. }) {
+            // If cluster mode is off, the settings show it already.
+            servers.retain(|server| !cluster::is_disabled(server.reported));
+            found.extend(cluster::compare(model, deployment, &servers, reports));
+        }
+        for (index, difference) in found {
+            if let Ok(differences) = &mut reports[index].outcome {
+                differences.push(difference);
+            }
+        }
+    }
+}

@@ -1,0 +1,474 @@
+//! Compares how sentinels monitor each deployment: the options, the address and the state of the primary, and the
+//! replicas and other sentinels that they know.
+//!
+//! No version shows `auth-user`, `auth-pass`, `rename-command` and `master-reboot-down-after-period`
+//! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
+
+use cachewright_live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Sentinel, SentinelSet};
+use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
+
+use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
+use super::roles::{self, monitored_address};
+use super::states::{Observation, StateIndex};
+use crate::change::sentinel::{has_name, value_or_default};
+use crate::change::users::quote_arg;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
+
+/// Adds the differences for each deployment that a sentinel should monitor.
+pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
+    let by_name = StateIndex::new(states);
+    for (report, (node, state)) in reports.iter_mut().zip(states) {
+        let (AnyNode::Sentinel(set, sentinel), NodeState::Sentinel(reported)) = (node, state) else {
+            continue;
+        };
+        let (Ok(differences), Ok(monitored)) = (&mut report.outcome, &reported.monitored) else { continue };
+        for (deployment, primary, monitor) in model.monitored_deployments(set) {
+            let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
+            let comparison = MonitorComparison {
+                model,
+                sentinel_set: set,
+                sentinel,
+                deployment,
+                initial_primary,
+                monitor,
+                reported,
+                states: &by_name,
+            };
+            comparison.compare(monitored.get(&monitor.master_name), differences);
+        }
+    }
+}
+
+/// One sentinel's view of one deployment.
+struct MonitorComparison<'s> {
+    model: &'s Model,
+    sentinel_set: &'s SentinelSet,
+    sentinel: &'s Sentinel,
+    deployment: &'s Deployment,
+    initial_primary: &'s Node,
+    monitor: &'s Monitor,
+    reported: &'s SentinelState,
+    states: &'s StateIndex<'s>,
+}
+
+/// The node that a sentinel considers to be the primary.
+enum PrimaryMatch<'s> {
+    Node(&'s Node),
+    /// Probably one of the nodes, but host names cannot be compared with addresses.
+    Unclear,
+    /// None of the nodes.
+    NotInSpec,
+}
+
+impl<'s> MonitorComparison<'s> {
+    fn compare(&self, fields: Option<&InfoFields>, out: &mut Vec<Change>) {
+        let Some(fields) = fields else {
+            out.push(self.not_monitored_change());
+            return;
+        };
+        self.compare_options(fields, out);
+        let primary = self.known_primary(fields);
+        out.extend(self.compare_primary_address(fields, &primary));
+        out.extend(self.check_primary_state(fields));
+        let Some(peers) = self.reported.peers.get(&self.monitor.master_name) else { return };
+        if let PrimaryMatch::Node(primary) = primary {
+            self.compare_replicas(primary, peers, out);
+        }
+        self.compare_sentinels(peers, out);
+        out.extend(self.check_failover_quorum(fields, peers));
+    }
+
+    /// The subject for a part of the monitored deployment.
+    fn subject(&self, part: &str) -> Subject {
+        Subject::Watch(format!("{} {part}", self.monitor.master_name))
+    }
+
+    fn changed(&self, part: &str, wanted: impl Into<String>, live: impl Into<String>) -> Change {
+        let (wanted, live) = (ComparedValue::Text(wanted.into()), ComparedValue::Text(live.into()));
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, live)
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    fn not_monitored_change(&self) -> Change {
+        let (wanted, live) = (ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
+        Change::new(Subject::Watch(self.monitor.master_name.clone()), ChangeClass::Changed, wanted, live)
+            .action(self.monitor_action(&[]))
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    /// Commands that make the sentinel monitor the current primary with the options in the spec, after those in `preceding`.
+    fn monitor_action(&self, preceding: &[ServerCommand]) -> Action {
+        let Some(primary) = self.only_primary() else {
+            let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
+            reachable. Then run this again";
+            return Action::Manual(advice.to_owned());
+        };
+        let (host, port) = monitored_address(self.model, self.deployment, primary);
+        let commands =
+            monitor_commands(self.sentinel_set, self.sentinel, self.monitor, &host, &port.to_string());
+        Action::Commands([preceding, &commands].concat())
+    }
+
+    /// The deployment's primary, if it is unambiguous. `None` if there is not exactly one, a server did not answer, or
+    /// none of its replicas is connected, because another server may then have the data.
+    fn only_primary(&self) -> Option<&'s Node> {
+        let nodes = &self.deployment.nodes;
+        let mut primaries = nodes.iter().filter(|node| self.is_primary(node) == Some(true));
+        let primary = primaries.next().filter(|_| primaries.next().is_none())?;
+        let info = &self.server(primary).state()?.info;
+        let has_replicas = info.get("connected_slaves").is_some_and(|count| count != "0");
+        let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
+        (all_answered && (has_replicas || nodes.len() == 1)).then_some(primary)
+    }
+
+    /// Compares the quorum and all options in `SENTINEL MASTERS`.
+    fn compare_options(&self, fields: &InfoFields, out: &mut Vec<Change>) {
+        let name = self.monitor.master_name.as_str();
+        let set = |option: &str, value: &str| Action::command(["SENTINEL", "SET", name, option, value]);
+        let live = |name: &str| fields.get(name).map_or("", String::as_str);
+        let quorum = self.monitor.quorum.value.to_string();
+        if live("quorum") != quorum {
+            let difference = self.changed("quorum", &quorum, live("quorum"));
+            out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.monitor.quorum.span)));
+        }
+        // The declared settings do not apply to a different engine.
+        let identity = &self.reported.identity;
+        if identity.engine != self.sentinel_set.target.engine {
+            return;
+        }
+        for directive in directives(identity.engine) {
+            let Some(facts) = directive.at(identity.version).filter(|facts| facts.shown) else { continue };
+            let Some(option) = facts.sentinel_set.filter(|option| *option != "quorum") else { continue };
+            if directive.scope != SentinelScope::Primary {
+                continue;
+            }
+            let declared = self.monitor.settings.list().find(|setting| has_name(directive, &setting.name));
+            let wanted = value_or_default(declared, facts);
+            if live(facts.name) == wanted {
+                continue;
+            }
+            let action =
+                if facts.scripts_must_be_allowed && !scripts_allowed(self.sentinel_set, self.sentinel) {
+                    Action::Restart
+                } else {
+                    set(option, wanted)
+                };
+            let difference = self.changed(facts.name, wanted, live(facts.name)).action(action);
+            out.push(match declared {
+                Some(setting) => difference.with_span(setting.origin.span()),
+                None => Change { class: ChangeClass::NotInSpec, ..difference },
+            });
+        }
+    }
+
+    fn known_primary(&self, fields: &InfoFields) -> PrimaryMatch<'s> {
+        let Some(primary) = KnownInstance::from_fields(fields) else { return PrimaryMatch::NotInSpec };
+        let nodes: Vec<&Node> = self.deployment.nodes.iter().collect();
+        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
+        match declared.iter().position(|addresses| addresses.matches(&primary)) {
+            Some(index) => PrimaryMatch::Node(nodes[index]),
+            None if declared.iter().any(|addresses| addresses.may_match(&primary)) => PrimaryMatch::Unclear,
+            None => PrimaryMatch::NotInSpec,
+        }
+    }
+
+    /// The addresses of a server of the deployment.
+    fn node_addresses(&self, node: &Node) -> NodeAddresses {
+        NodeAddresses {
+            hosts: roles::hosts(self.model, self.deployment, node).collect(),
+            ports: roles::ports(self.deployment, node).collect(),
+            run_id: self.server(node).state().and_then(|reported| reported.info.get("run_id").cloned()),
+        }
+    }
+
+    fn server(&self, node: &Node) -> Observation<'s, ServerState> {
+        self.states.server(self.deployment, node)
+    }
+
+    /// Whether a server is a primary, or `None` if it did not answer.
+    fn is_primary(&self, node: &Node) -> Option<bool> {
+        let role = self.server(node).state()?.info.get("role")?;
+        Some(role == "master" || role == "primary")
+    }
+
+    /// Compares the address of the primary. A completed failover is an expected change.
+    fn compare_primary_address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
+        let address_of = |node: &Node| {
+            let (host, port) = monitored_address(self.model, self.deployment, node);
+            format!("{host} {port}")
+        };
+        let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.monitor.master_name]);
+        let field = |name: &str| fields.get(name).map_or("?", String::as_str);
+        let live = format!("{} {}", field("ip"), field("port"));
+        match primary {
+            PrimaryMatch::Unclear => None,
+            PrimaryMatch::NotInSpec => {
+                let difference = self.changed("address", address_of(self.initial_primary), live);
+                Some(
+                    difference
+                        .action(self.monitor_action(&[remove]))
+                        .note("the spec has no server at this address"),
+                )
+            }
+            PrimaryMatch::Node(node) => {
+                let others = self.deployment.nodes.iter().filter(|other| other.id != node.id);
+                let primaries: Vec<&Node> =
+                    others.filter(|other| self.is_primary(other) == Some(true)).collect();
+                match primaries.as_slice() {
+                    // After a failover, it takes a moment until every sentinel knows the new primary.
+                    [other] if self.is_primary(node) == Some(false) && !is_failing_over(fields) => {
+                        let note = format!("{} is the primary, and this sentinel does not know it", other.id);
+                        let difference = self.changed("address", address_of(other), live);
+                        Some(difference.action(self.monitor_action(&[remove])).note(note))
+                    }
+                    _ if node.id == self.initial_primary.id => None,
+                    _ => {
+                        let note = format!(
+                            "the initial primary was {}; sentinels may choose another one",
+                            self.initial_primary.id
+                        );
+                        let difference =
+                            self.changed("address", address_of(self.initial_primary), live).note(note);
+                        Some(Change { class: ChangeClass::Expected, ..difference })
+                    }
+                }
+            }
+        }
+    }
+
+    /// Whether the sentinel reaches the primary.
+    fn check_primary_state(&self, fields: &InfoFields) -> Option<Change> {
+        let flags = fields.get("flags").map_or("", String::as_str);
+        if let Some(down) = down_flags(flags) {
+            let action =
+                "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
+            return Some(self.changed("state", "up", down).action(Action::Manual(action)));
+        }
+        is_failing_over(fields).then(|| {
+            let difference = self.changed("state", "up", "failing over");
+            Change { class: ChangeClass::Expected, ..difference }
+        })
+    }
+
+    fn compare_replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
+        let known = match instances(&peers.replicas) {
+            Ok(known) => known,
+            Err(error) => {
+                out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {error}")));
+                return;
+            }
+        };
+        let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
+        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
+        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
+        let part = |node: &Node| format!("replica {}", node.id);
+        for index in missing {
+            if self.should_know_replica(nodes[index], primary) {
+                out.push(self.missing_instance_change(&part(nodes[index])));
+            }
+        }
+        for (instance, index) in found {
+            // If we cannot reach the server either, this is reported already.
+            let check_failed = self.server(nodes[index]).has_failed();
+            out.extend(self.unreachable_instance_change(&part(nodes[index]), instance, check_failed));
+        }
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("replica", instance)));
+    }
+
+    /// Whether a sentinel should know a replica. Not if the replica is not announced, or if a problem with it is
+    /// reported already: it could not be checked, or does not replicate from the primary.
+    fn should_know_replica(&self, node: &Node, primary: &Node) -> bool {
+        let announced = self.deployment.setting(node, "replica-announced");
+        if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
+            return false;
+        }
+        match self.server(node) {
+            Observation::NotQueried => true,
+            Observation::Failed => false,
+            Observation::State(reported) => {
+                let info = &reported.info;
+                let upstream = info.get("master_host").zip(info.get("master_port"));
+                let upstream = upstream.and_then(|(host, port)| KnownInstance::from_address(host, port));
+                let up = info.get("master_link_status").is_some_and(|status| status == "up");
+                up && upstream.is_some_and(|instance| {
+                    let primary = self.node_addresses(primary);
+                    primary.matches(&instance) || primary.may_match(&instance)
+                })
+            }
+        }
+    }
+
+    fn compare_sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
+        let known = match instances(&peers.sentinels) {
+            Ok(known) => known,
+            Err(error) => {
+                let reason = format!("SENTINEL SENTINELS: {error}");
+                out.push(Change::unreadable(self.subject("sentinels"), reason));
+                return;
+            }
+        };
+        let others: Vec<&Sentinel> =
+            self.sentinel_set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
+        let declared: Vec<NodeAddresses> = others
+            .iter()
+            .map(|peer| NodeAddresses::for_sentinel(self.model, self.sentinel_set, peer))
+            .collect();
+        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
+        let part = |peer: &Sentinel| format!("sentinel {}", peer.id);
+        let observation = |peer: &Sentinel| self.states.sentinel(self.sentinel_set, peer);
+        for index in missing {
+            // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
+            let monitors_deployment = |reported: &SentinelState| {
+                reported
+                    .monitored
+                    .as_ref()
+                    .is_ok_and(|monitored| monitored.contains_key(&self.monitor.master_name))
+            };
+            let is_expected = match observation(others[index]) {
+                Observation::NotQueried => true,
+                Observation::Failed => false,
+                Observation::State(reported) => monitors_deployment(reported),
+            };
+            if is_expected {
+                out.push(self.missing_instance_change(&part(others[index])));
+            }
+        }
+        for (instance, index) in found {
+            let check_failed = observation(others[index]).has_failed();
+            out.extend(self.unreachable_instance_change(&part(others[index]), instance, check_failed));
+        }
+        out.extend(extra.into_iter().map(|instance| self.extra_instance_change("sentinel", instance)));
+    }
+
+    /// A replica or a sentinel that this sentinel does not know.
+    fn missing_instance_change(&self, part: &str) -> Change {
+        let wanted = ComparedValue::Text("known".to_owned());
+        let action = format!(
+            "wait a minute. If that does not help, `SENTINEL RESET {}` makes this sentinel search again. Run it only while the \
+            primary is up, and on one sentinel at a time",
+            quote_arg(&self.monitor.master_name)
+        );
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, ComparedValue::Absent)
+            .action(Action::Manual(action))
+            .note("after its start, a sentinel needs a few seconds to find the others")
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    fn unreachable_instance_change(
+        &self,
+        part: &str,
+        instance: &KnownInstance,
+        check_failed: bool,
+    ) -> Option<Change> {
+        let down = down_flags(&instance.flags).filter(|_| !check_failed)?;
+        let note = "this sentinel cannot reach it";
+        Some(self.changed(part, "up", down).note(note))
+    }
+
+    /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
+    fn extra_instance_change(&self, kind: &str, instance: &KnownInstance) -> Change {
+        let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.monitor.master_name));
+        let (live, action) = match down_flags(&instance.flags) {
+            Some(down) => {
+                let action = format!(
+                    "run {reset} on one sentinel after the other to make them forget it. Do this only while the primary is up, \
+                    and wait each time until the sentinel knows all replicas again"
+                );
+                (down, action)
+            }
+            None => (
+                "up".to_owned(),
+                format!("declare it, or stop it and then run {reset} on one sentinel after the other"),
+            ),
+        };
+        let subject = self.subject(&format!("{kind} {}:{}", instance.host, instance.port));
+        Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, ComparedValue::Text(live))
+            .action(Action::Manual(action))
+            .with_span(Some(self.monitor.sentinel_set.span))
+    }
+
+    /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
+    fn check_failover_quorum(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
+        match &peers.quorum_check {
+            Ok(_) => None,
+            Err(RequestError::ErrorReply(words)) if words.starts_with("NOQUORUM") => {
+                let declared = fields
+                    .get("quorum")
+                    .is_some_and(|quorum| *quorum == self.monitor.quorum.value.to_string());
+                declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
+            }
+            Err(error) => {
+                let reason = format!("SENTINEL CKQUORUM: {error}");
+                Some(Change::unreadable(self.subject("failover"), reason))
+            }
+        }
+    }
+}
+
+/// The commands that make a sentinel monitor the primary at an address, with the options in the spec.
+pub(crate) fn monitor_commands(
+    sentinel_set: &SentinelSet,
+    sentinel: &Sentinel,
+    monitor: &Monitor,
+    host: &str,
+    port: &str,
+) -> Vec<ServerCommand> {
+    let name = monitor.master_name.as_str();
+    let quorum = monitor.quorum.value.to_string();
+    let mut commands = vec![ServerCommand::new(["SENTINEL", "MONITOR", name, host, port, &quorum])];
+    let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
+    // Settings of the deployment take precedence over the credentials of the sentinel set.
+    let is_overridden = |option: &str| monitor.settings.get(option).is_some();
+    let auth = sentinel_set.auth.as_ref();
+    if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user")) {
+        commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+    }
+    if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
+        commands.push(set("auth-pass").password("", &login.password.value));
+    }
+    let facts = |name: &str| directive(sentinel_set.target, name)?.at(sentinel_set.target.versions.first);
+    for setting in monitor.settings.list() {
+        let facts = facts(&setting.name);
+        let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
+        if let Some(secret) = setting.secret() {
+            commands.push(set(option).password("", secret));
+        } else if scripts_allowed(sentinel_set, sentinel)
+            || !facts.is_some_and(|facts| facts.scripts_must_be_allowed)
+        {
+            commands.extend(setting.lines().iter().map(|arguments| {
+                let words = [set(option).args, arguments.clone()].concat();
+                ServerCommand { args: words, ..ServerCommand::default() }
+            }));
+        }
+    }
+    commands
+}
+
+fn scripts_allowed(set: &SentinelSet, sentinel: &Sentinel) -> bool {
+    let settings = set.global_directives_for(sentinel);
+    settings
+        .iter()
+        .any(|setting| setting.name == "deny-scripts-reconfig" && setting.first_arg() == Some("no"))
+}
+
+/// `replica-announced no`.
+const NOT_ANNOUNCED: cachewright_model::SettingValue =
+    cachewright_model::SettingValue::Value(cachewright_servers::value::Value::Bool(false));
+
+fn instances(
+    observation: &Result<Vec<InfoFields>, RequestError>,
+) -> Result<Vec<KnownInstance>, &RequestError> {
+    Ok(observation.as_ref()?.iter().filter_map(KnownInstance::from_fields).collect())
+}
+
+fn is_failing_over(fields: &InfoFields) -> bool {
+    fields.get("flags").is_some_and(|flags| flags.split(',').any(|flag| flag == "failover_in_progress"))
+}
+
+/// The flags that show that an instance is not reachable.
+fn down_flags(flags: &str) -> Option<String> {
+    let is_down = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
+    let down: Vec<&str> = flags.split(',').filter(is_down).collect();
+    (!down.is_empty()).then(|| down.join(", "))
+}

@@ -1,0 +1,413 @@
+//! Compares two descriptions of a cache on a managed service, and says what each change costs there. For `drift`, one of
+//! them is made from what the service reports.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_live::ServerState;
+use cachewright_model::spec::{Platform, Survives};
+use cachewright_model::users::evaluate_rules;
+use cachewright_model::{
+    Deployment, EffectiveConfig, Managed, Node, ParameterValue, Persistence, Property, Topology,
+};
+use cachewright_render::dataset_gigabytes;
+use cachewright_servers::catalog::Engine;
+use cachewright_servers::catalog::managed::ParameterChange;
+use cachewright_servers::text::acl::AclRule;
+use cachewright_servers::value::format_size_rounded;
+use strum::VariantArray;
+
+use super::secrets::SecretCache;
+use super::settings::SettingsComparison;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use super::users::{display_rules, parse_acl_list};
+use super::{hazards, serving};
+
+/// A deployment on a managed service.
+#[derive(Clone, Copy)]
+struct Cache<'d> {
+    deployment: &'d Deployment,
+    managed: &'d Managed,
+}
+
+/// The rules of each user that can log in, by name.
+type Logins = Vec<(String, Vec<AclRule>)>;
+
+/// Where the old side of a comparison comes from.
+#[derive(Clone, Copy)]
+pub(crate) enum OldSide<'a> {
+    Spec,
+    /// The service's API. The function tells which properties and parameters it did not report.
+    Reported(&'a dyn Fn(&str) -> bool),
+}
+
+impl<'d> Cache<'d> {
+    fn new(deployment: &'d Deployment) -> Option<Self> {
+        Some(Cache { deployment, managed: deployment.managed.as_ref()? })
+    }
+
+    fn maxmemory(self) -> Option<u64> {
+        EffectiveConfig::for_server(self.deployment, self.deployment.nodes.first()?).bytes("maxmemory")
+    }
+
+    /// The value for a report, and where the spec sets it. `None` if the service chooses it, or does not have it.
+    fn property(self, property: Property) -> Option<(String, Option<Span>)> {
+        let (Cache { deployment, managed }, spec) = (self, &self.deployment.spec);
+        let table = spec.managed.as_ref();
+        let switch = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
+        let id = |id: Spanned<i64>| (id.value.to_string(), Some(id.span));
+        let survives = spec.survives.map(|survives| survives.span);
+        let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        Some(match (property, deployment.platform() == Platform::RedisCloud) {
+            (Property::Version, _) => (
+                format!("{} {}", managed.version.engine, managed.version.version),
+                Some(deployment.version_span),
+            ),
+            (Property::Topology, _) => (
+                if is_cluster { "cluster" } else { "no cluster" }.to_owned(),
+                spec.topology.map(|topology| topology.span),
+            ),
+            (Property::Replicas, _) => {
+                (managed.replicas.to_string(), spec.replicas.as_ref().map(|replicas| replicas.span))
+            }
+            (Property::Tls, _) => {
+                (switch(deployment.tls.is_some()), table.and_then(|table| Some(table.tls?.span)))
+            }
+            (Property::EncryptionAtRest, false) => (
+                deployment.kms_key().map_or_else(|| switch(deployment.is_encrypted_at_rest()), str::to_owned),
+                table.and_then(|table| Some(table.encryption_at_rest?.span)),
+            ),
+            (Property::Plan, true) => (
+                if deployment.is_essentials() { "Essentials" } else { "Pro" }.to_owned(),
+                table.and_then(|table| Some(table.essentials?.span)),
+            ),
+            (Property::Subscription, true) => id(table?.subscription?),
+            (Property::Database, true) => id(table?.database?),
+            (Property::Password, false) => {
+                (switch(deployment.users.is_empty() && deployment.passwords().next().is_some()), None)
+            }
+            (Property::Port, false) => {
+                (deployment.nodes.first()?.port.to_string(), spec.port.map(|port| port.span))
+            }
+            (Property::Port, true) => spec.port.map(|port| (port.value.0.to_string(), Some(port.span)))?,
+            (Property::NodeType, false) => {
+                deployment.node_type().map(|name| (name.value.clone(), Some(name.span)))?
+            }
+            (Property::Shards, false) => (managed.shards.to_string(), spec.shards.map(|shards| shards.span)),
+            (Property::Failover, false) => (switch(managed.has_failover), survives),
+            (Property::MultiAz, false) => {
+                (switch(spec.survives.is_some_and(|survives| survives.value == Survives::Zone)), survives)
+            }
+            (Property::Snapshots, false) => (
+                format!("{} days", managed.snapshot_days),
+                table.and_then(|table| Some(table.snapshot_days?.span)),
+            ),
+            (Property::Persistence, true) => (managed.persistence?.to_string(), None),
+            (Property::Size, true) => {
+                let of_plan = || self.maxmemory().filter(|bytes| *bytes > 0).map(format_size_rounded);
+                let span = deployment.shared_settings.get("maxmemory").and_then(|setting| setting.value_span);
+                (
+                    dataset_gigabytes(deployment)
+                        .map(|gigabytes| format!("{gigabytes} GB"))
+                        .or_else(of_plan)?,
+                    span,
+                )
+            }
+            _ => return None,
+        })
+    }
+
+    fn logins(self) -> Logins {
+        let deployment = self.deployment;
+        if deployment.users.is_empty() {
+            // On Redis Cloud it always has a password.
+            let is_open =
+                deployment.passwords().next().is_none() && deployment.platform() == Platform::Elasticache;
+            let rules = [AclRule::On, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands];
+            return vec![(
+                "default".to_owned(),
+                rules.into_iter().chain(is_open.then_some(AclRule::NoPass)).collect(),
+            )];
+        }
+        let users = deployment.users.iter().filter(|user| deployment.can_log_in(user));
+        users
+            .map(|user| (user.name.value.clone(), user.rules.iter().map(|rule| rule.value.clone()).collect()))
+            .collect()
+    }
+
+    /// Whether two lists of rules grant the same. The services rewrite them, and block some commands for everyone.
+    fn grants_the_same(self, a: &[AclRule], b: &[AclRule]) -> bool {
+        let (target, blocked) = (self.deployment.target, self.managed.service.blocked_commands());
+        let blocked: Vec<AclRule> = blocked
+            .map(|(name, sub)| AclRule::Command {
+                allow: false,
+                name: name.to_owned(),
+                sub: sub.map(str::to_owned),
+            })
+            .collect();
+        let [a, b] = [a, b].map(|rules| {
+            evaluate_rules(
+                rules.iter().chain(&blocked),
+                target,
+                target.versions.first,
+                self.deployment.allows_all_channels_by_default(),
+            )
+        });
+        a.nopass == b.nopass
+            && a.selectors.len() == b.selectors.len()
+            && a.all_selectors().zip(b.all_selectors()).all(|(a, b)| a.is_equivalent(b))
+    }
+}
+
+fn manual(text: &str) -> Action {
+    Action::Manual(text.to_owned())
+}
+
+/// What Terraform or the API does to get from the old value to the new one. `None` if that needs a new cache.
+fn cost(property: Property, old: Cache<'_>, new: Cache<'_>) -> Option<(Action, Option<&'static str>)> {
+    let is_cloud = new.deployment.platform() == Platform::RedisCloud;
+    let total =
+        |cache: Cache<'_>| cache.maxmemory().map(|bytes| bytes.saturating_mul(cache.managed.shards as u64));
+    let shrinks = (total(new) < total(old))
+        .then_some("it has less memory then: keys are evicted, or the change fails if they do not fit");
+    let (from, to) = (old.managed.version, new.managed.version);
+    Some(match property {
+        Property::Version
+            if to.version < from.version || (from.engine, to.engine) == (Engine::Valkey, Engine::Redis) =>
+        {
+            return None;
+        }
+        Property::Port | Property::EncryptionAtRest | Property::Plan => return None,
+        Property::Subscription | Property::Database if old.property(property).is_some() => return None,
+        Property::NodeType if old.deployment.has_data_tiering() != new.deployment.has_data_tiering() => {
+            return None;
+        }
+        Property::Tls if !is_cloud && from.version.first.major < 7 => return None,
+        Property::Topology if !is_cloud => return None,
+        Property::Version if is_cloud => {
+            (manual("a separate upgrade request"), Some("an upgrade cannot be undone"))
+        }
+        Property::Version => (manual("in place, with a failover"), Some("an upgrade cannot be undone")),
+        Property::NodeType => (manual("in place, with a failover"), shrinks),
+        Property::Size | Property::Shards => (manual("in place"), shrinks),
+        Property::Tls if is_cloud => (manual("in place"), Some("all clients must change at the same time")),
+        Property::Tls => (
+            manual("in two steps"),
+            Some("go through `transit_encryption_mode = \"preferred\"` and move the clients"),
+        ),
+        Property::Topology | Property::Password => (manual("in place"), Some("clients must change too")),
+        Property::Persistence if new.managed.persistence == Some(Persistence::None) => {
+            (manual("in place"), Some("it saves nothing then"))
+        }
+        Property::Snapshots if new.managed.snapshot_days < old.managed.snapshot_days => {
+            (manual("in place"), Some("older snapshots are deleted"))
+        }
+        Property::Replicas if new.managed.replicas == 0 => {
+            (manual("in place"), Some("no other node has the data then"))
+        }
+        _ => (manual("in place"), None),
+    })
+}
+
+fn changed(subject: Subject, old: Option<String>, new: Option<String>, span: Option<Span>) -> Change {
+    let value = |text: Option<String>| text.map_or(ComparedValue::Absent, ComparedValue::Text);
+    Change::new(subject, ChangeClass::Changed, value(new), value(old)).with_span(span)
+}
+
+/// That a deployment starts anew, for this reason.
+pub(crate) fn replacement(reason: &str, span: Span) -> Change {
+    let risk = "the new servers start without data, at another address; create them under another name, copy the data, and move the clients";
+    let change = Change::new(
+        Subject::Replacement,
+        ChangeClass::Changed,
+        ComparedValue::Text(reason.to_owned()),
+        ComparedValue::Absent,
+    );
+    change.action(Action::risky_restart(Risk::DataLoss, risk)).with_span(Some(span))
+}
+
+/// Empty unless both are on a managed service.
+pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>) -> Vec<Change> {
+    let Some((old, new)) = Cache::new(old).zip(Cache::new(new)) else { return Vec::new() };
+    let is_unknown = |name: &str| matches!(old_side, OldSide::Reported(is_unknown) if is_unknown(name));
+    let unreadable =
+        |subject| Change::unreadable(subject, "the service does not report it, or a spec cannot express it");
+    let (mut changes, mut replaced_by) = (Vec::new(), Vec::new());
+    for property in Property::VARIANTS {
+        let (subject, Some((wanted, span))) = (Subject::Runtime(property.name()), new.property(*property))
+        else {
+            continue;
+        };
+        let live = old.property(*property).map(|(value, _)| value);
+        if is_unknown(property.name()) {
+            changes.push(unreadable(subject));
+        } else if live.as_ref() != Some(&wanted) {
+            let (action, note) = cost(*property, old, new).unwrap_or_else(|| {
+                replaced_by.push(property.name());
+                (manual("only in a new cache"), None)
+            });
+            changes.push(Change {
+                note: note.map(str::to_owned),
+                ..changed(subject, live, Some(wanted), span).action(action)
+            });
+        }
+    }
+    let (unknown, known): (Vec<_>, Vec<_>) =
+        parameter_pairs(old, new, old_side).partition(|(name, ..)| is_unknown(name));
+    if let Some((first, ..)) = unknown.first() {
+        changes.push(unreadable(Subject::Setting(if unknown.len() == 1 { first } else { "*" }.to_owned())));
+    }
+    for (name, live, wanted) in known
+        .into_iter()
+        .filter(|(_, live, wanted)| live.map(|live| &live.value) != wanted.map(|wanted| &wanted.value))
+    {
+        let text = |value: Option<&ParameterValue>| value.map(|value| value.value.clone());
+        let action = match wanted.or(live).map(|value| value.parameter.change) {
+            Some(ParameterChange::Creation) => {
+                replaced_by.push(name);
+                manual("only in a new cache")
+            }
+            Some(ParameterChange::Reboot) => manual("at the next reboot"),
+            _ => manual("in place"),
+        };
+        let hazard =
+            live.zip(wanted).and_then(|(live, wanted)| hazards::hazard(name, &live.value, &wanted.value));
+        let change = changed(
+            Subject::Setting(name.to_owned()),
+            text(live),
+            text(wanted),
+            wanted.and_then(|wanted| wanted.span),
+        );
+        changes
+            .push(Change { note: hazard.map(|hazard| hazard.warning.to_owned()), ..change.action(action) });
+    }
+    let (live, mut wanted) = (old.logins(), new.logins());
+    if is_unknown(Property::Users.name()) {
+        changes.push(unreadable(Subject::User("*".to_owned())));
+        // The known ones can still be compared.
+        wanted.retain(|(name, _)| live.iter().any(|(other, _)| other == name));
+    }
+    if !old.deployment.users.is_empty()
+        || !is_unknown(Property::Users.name()) && !is_unknown(Property::Password.name())
+    {
+        changes.extend(user_changes(new, &live, &wanted));
+    }
+    if let OldSide::Spec = old_side {
+        changes.extend(password_changes(old.deployment, new.deployment));
+        changes.extend(
+            replaced_by
+                .first()
+                .map(|name| replacement(&format!("because of its {name}"), new.deployment.name.span)),
+        );
+    }
+    changes
+}
+
+/// Each parameter with its old and new value, except those that only one version has and no spec sets.
+fn parameter_pairs<'d>(
+    old: Cache<'d>,
+    new: Cache<'d>,
+    old_side: OldSide<'_>,
+) -> impl Iterator<Item = (&'d str, Option<&'d ParameterValue>, Option<&'d ParameterValue>)> {
+    let all = old.managed.parameters.iter().chain(&new.managed.parameters);
+    let names: BTreeSet<&str> =
+        all.map(|value| value.parameter.name.as_str()).filter(|name| *name != "cluster-enabled").collect();
+    // The API of Redis Cloud never shows what CONFIG SET has set.
+    let is_hidden =
+        matches!(old_side, OldSide::Reported(_)) && new.deployment.platform() == Platform::RedisCloud;
+    let pairs =
+        names.into_iter().map(move |name| (name, old.managed.parameter(name), new.managed.parameter(name)));
+    pairs.filter(move |(_, live, wanted)| match (live, wanted) {
+        (Some(only), None) | (None, Some(only)) => only.span.is_some() && !is_hidden,
+        _ => true,
+    })
+}
+
+fn user_changes(cache: Cache<'_>, live: &Logins, wanted: &Logins) -> Vec<Change> {
+    let names: BTreeSet<&String> = live.iter().chain(wanted).map(|(name, _)| name).collect();
+    let change = |name: &String| {
+        let [live, wanted] =
+            [live, wanted].map(|all| all.iter().find(|(other, _)| other == name).map(|(_, rules)| rules));
+        if live.zip(wanted).is_some_and(|(live, wanted)| cache.grants_the_same(live, wanted)) {
+            return None;
+        }
+        let span = cache.deployment.user(name).map_or(cache.deployment.name.span, |user| user.name.span);
+        let [before, after] = [live, wanted].map(|rules| rules.map(|rules| display_rules(rules)));
+        let is_open =
+            |rules: Option<&Vec<AclRule>>| rules.is_some_and(|rules| rules.contains(&AclRule::NoPass));
+        let allows_anonymous_access = is_open(live) && !is_open(wanted);
+        let note = if allows_anonymous_access {
+            Some("anyone can log in as this user; afterwards, clients need a password")
+        } else {
+            wanted.is_none().then_some("its clients can no longer log in then")
+        };
+        Some(Change {
+            note: note.map(str::to_owned),
+            allows_anonymous_access,
+            ..changed(Subject::User(name.clone()), before, after, Some(span)).action(manual("in place"))
+        })
+    };
+    names.into_iter().filter_map(change).collect()
+}
+
+fn password_changes(old: &Deployment, new: &Deployment) -> Option<Change> {
+    let [before, after] =
+        [old, new].map(|deployment| deployment.passwords().map(ToString::to_string).collect::<BTreeSet<_>>());
+    let only_in = |a: &BTreeSet<String>, b| {
+        Some(a.difference(b).cloned().collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+    };
+    let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
+    let note = if new.platform() == Platform::Elasticache && new.users.is_empty() && added.is_some() {
+        "the old one stays valid until you apply again with `auth_token_update_strategy = \"SET\"`"
+    } else {
+        "clients that use an old one can no longer log in"
+    };
+    let note = removed.is_some().then(|| note.to_owned());
+    (before != after).then(|| Change {
+        note,
+        ..changed(Subject::Runtime("passwords"), removed, added, None).action(manual("in place"))
+    })
+}
+
+/// Compares what the endpoint shows in INFO, ACL LIST and CONFIG GET. What a service never shows is left out.
+pub(super) fn compare_endpoint(
+    deployment: &Deployment,
+    node: &Node,
+    server: &ServerState,
+    secrets: &SecretCache<'_>,
+) -> Vec<Change> {
+    let Some(cache) = Cache::new(deployment) else { return Vec::new() };
+    let (identity, version, mut changes) = (&server.identity, cache.managed.version, Vec::new());
+    SettingsComparison { deployment, node, identity, secrets }
+        .compare(&server.known_settings(), &mut changes);
+    let is_parameter = |name: &str| name == "appendonly" || cache.managed.parameter(name).is_some();
+    changes.retain(|change| {
+        change.class.is_drift() && matches!(&change.subject, Subject::Setting(name) if is_parameter(name))
+    });
+    if identity.engine != version.engine || !version.version.contains(identity.version) {
+        let wanted = cache.property(Property::Version).map(|(text, _)| text);
+        changes.push(changed(
+            Subject::Version,
+            Some(identity.to_string()),
+            wanted,
+            Some(deployment.version_span),
+        ));
+    }
+    let listed = server.users.as_ref().ok().map(|lines| parse_acl_list(&lines.0));
+    let listed = listed.and_then(|(users, _)| {
+        users.into_iter().map(|(name, rules)| Some((name, rules.ok()?))).collect::<Option<Logins>>()
+    });
+    match listed {
+        Some(mut live) => {
+            live.retain(|(_, rules)| rules.contains(&AclRule::On));
+            changes.extend(user_changes(cache, &live, &cache.logins()));
+        }
+        None => changes.push(Change::unreadable(
+            Subject::User("*".to_owned()),
+            "ACL LIST is refused, or cannot be parsed",
+        )),
+    }
+    changes.extend(serving::compare(server));
+    // Commands would be refused, or undone by the service.
+    changes.into_iter().map(|change| Change { action: None, ..change }).collect()
+}

@@ -1,0 +1,185 @@
+//! Compares a checked model with the states of running servers (drift), or with another model (diff). Nothing here queries
+//! servers or prints.
+
+pub(crate) mod certificate;
+pub(crate) mod expected;
+mod files;
+pub(crate) mod group;
+pub(crate) mod grouping;
+pub(crate) mod hazards;
+pub(crate) mod managed;
+mod memcached;
+pub(crate) mod order;
+pub(crate) mod rules;
+pub(crate) mod secrets;
+mod sentinel;
+mod server;
+mod serving;
+mod settings;
+mod totals;
+mod types;
+pub(crate) mod users;
+mod versions;
+
+use std::collections::BTreeMap;
+
+use cachewright_live::{Identity, NodeState};
+use cachewright_model::{AnyNode, Checked, Model, SecretSource};
+
+pub use self::files::HostFileReader;
+pub(crate) use self::group::monitor::monitor_commands;
+pub(crate) use self::group::roles::same_host;
+pub(crate) use self::order::apply_rank;
+pub(crate) use self::secrets::SecretCache;
+pub use self::totals::DriftTotals;
+pub use self::types::{Action, Change, ChangeClass, DriftSource, Risk, Subject};
+pub(crate) use self::types::{ComparedValue, PasswordArgument, ServerCommand};
+pub(crate) use self::versions::version_warnings;
+use crate::drift::baseline::AcceptedChange;
+
+/// How replicas log in to their primary.
+pub(crate) const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
+
+/// The result of the comparison for one node.
+#[derive(Debug, Clone)]
+pub struct NodeReport<'m> {
+    pub node: AnyNode<'m>,
+    /// The differences, or why the node could not be checked.
+    pub outcome: Result<Vec<Change>, cachewright_live::Error>,
+    /// Differences that a baseline accepts: `Baseline::apply` moves them here.
+    pub accepted: Vec<AcceptedChange>,
+}
+
+impl NodeReport<'_> {
+    /// Its differences; empty if it could not be checked.
+    pub fn differences(&self) -> &[Change] {
+        self.outcome.as_deref().unwrap_or_default()
+    }
+}
+
+/// What the comparison needs besides the spec and the states.
+#[derive(Clone, Copy)]
+pub struct DriftContext<'a> {
+    /// The secrets that the spec refers to.
+    pub secrets: &'a dyn SecretSource,
+    /// Copies of the hosts' files, if there are any.
+    pub host_files: Option<HostFileReader<'a>>,
+    /// The current time, for certificate expiry.
+    pub now: time::OffsetDateTime,
+}
+
+/// Compares the states of nodes with the model. The reports are in the order of `states`.
+pub fn compare<'m>(
+    model: &'m Checked<Model>,
+    states: &[(AnyNode<'m>, NodeState)],
+    context: &DriftContext<'_>,
+) -> Vec<NodeReport<'m>> {
+    let secrets = SecretCache::new(context.secrets);
+    let distinct = mark_duplicate_servers(states);
+    let states = distinct.as_deref().unwrap_or(states);
+    let compare = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
+        node: *node,
+        outcome: compare_node(model, node, state, &secrets),
+        accepted: Vec::new(),
+    };
+    let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
+    group::compare(model, states, &mut reports);
+    group::monitor::compare(model, states, &mut reports);
+    compare_certificates(model, states, &mut reports, context);
+    if let Some(copies) = context.host_files {
+        files::add_drift_sources(model, states, &mut reports, copies, &secrets);
+    }
+    for report in &mut reports {
+        if let Ok(differences) = &mut report.outcome {
+            differences.sort_by(|a, b| {
+                (!a.allows_anonymous_access, &a.subject).cmp(&(!b.allows_anonymous_access, &b.subject))
+            });
+        }
+    }
+    reports
+}
+
+/// The differences of a node that do not depend on the state of others.
+pub(crate) fn compare_alone(
+    model: &Model,
+    node: &AnyNode<'_>,
+    state: &NodeState,
+    context: &DriftContext<'_>,
+) -> Result<Vec<Change>, cachewright_live::Error> {
+    let states = [(*node, state.clone())];
+    let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
+    let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
+    group::monitor::compare(model, &states, &mut reports);
+    compare_certificates(model, &states, &mut reports, context);
+    let [report] = reports;
+    report.outcome
+}
+
+/// Compares a single node with the model. `group` has the checks that span nodes.
+pub(crate) fn compare_node(
+    model: &Model,
+    node: &AnyNode<'_>,
+    state: &NodeState,
+    secrets: &SecretCache<'_>,
+) -> Result<Vec<Change>, cachewright_live::Error> {
+    let unexpected = |identity: &Identity| Err(cachewright_live::Error::UnknownServer(identity.to_string()));
+    match (node, state) {
+        (_, NodeState::Unknown(error)) => Err(error.clone()),
+        (AnyNode::Server(deployment, node), NodeState::Server(reported))
+            if !reported.identity.is_sentinel =>
+        {
+            let compare =
+                if deployment.managed.is_some() { managed::compare_endpoint } else { server::compare };
+            Ok(compare(deployment, node, reported, secrets))
+        }
+        (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
+            Ok(sentinel::compare(model, set, node, reported, secrets))
+        }
+        (AnyNode::Memcached(deployment, node), NodeState::Memcached(reported)) => {
+            Ok(memcached::compare(deployment, node, reported))
+        }
+        (_, NodeState::Server(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Sentinel(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Memcached(reported)) => unexpected(&reported.identity),
+    }
+}
+
+/// Replaces the states of nodes that turned out to be the same server with errors, because it is unclear which of them
+/// it is. Returns `None` if all are different.
+fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
+    let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, (_, state)) in states.iter().enumerate() {
+        if let Some(run_id) = state.info_fields().and_then(|fields| fields.get("run_id")) {
+            by_run_id.entry(run_id).or_default().push(index);
+        }
+    }
+    let mut distinct: Option<Vec<(AnyNode<'m>, NodeState)>> = None;
+    for indexes in by_run_id.into_values().filter(|indexes| indexes.len() > 1) {
+        let all = distinct.get_or_insert_with(|| states.to_vec());
+        for index in &indexes {
+            let others = indexes.iter().filter(|other| *other != index).map(|other| states[*other].0.name());
+            let others: Vec<String> = others.collect();
+            let reason =
+                format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
+            all[*index].1 = NodeState::Unknown(cachewright_live::Error::UnknownServer(reason));
+        }
+    }
+    distinct
+}
+
+/// Adds differences of the servers' certificates.
+fn compare_certificates(
+    model: &Model,
+    states: &[(AnyNode<'_>, NodeState)],
+    reports: &mut [NodeReport<'_>],
+    context: &DriftContext<'_>,
+) {
+    for ((node, state), report) in states.iter().zip(reports) {
+        let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
+        let Ok(differences) = &mut report.outcome else { continue };
+        let host = &model.host(node.host()).name.value;
+        let supports_config_set = matches!(node, AnyNode::Server(..));
+        let copy = |path: &str| context.host_files.and_then(|copies| copies(host, path));
+        differences.extend(certificate::compare(spec, served, copy, supports_config_set, context.now));
+    }
+}

@@ -1,0 +1,29 @@
+//! Reports servers that are still loading or refuse writes. They need attention even if all settings match the spec.
+
+use cachewright_live::{ServerState, refused_writes};
+use cachewright_servers::errors::explain_hint;
+
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+
+/// Why a server does not serve its clients.
+pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
+    let info = &reported.info;
+    let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
+    if field_is("loading", "1") {
+        let done = info.get("loading_loaded_perc").map_or("0", String::as_str);
+        let reason = format!("it is still loading its data ({done}% done): run `drift` again later");
+        return vec![Change::unreadable(Subject::State, reason)];
+    }
+    refused_writes(reported)
+        .into_iter()
+        .map(|(error, reason, fix)| write_error_change(error, reason, &fix))
+        .collect()
+}
+
+/// A server that refuses writes with an error.
+fn write_error_change(error: &str, reason: String, fix: &str) -> Change {
+    let fix = format!("{fix}{}", explain_hint(error));
+    let [wanted, live] =
+        ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(ComparedValue::Text);
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live).note(reason).action(Action::Manual(fix))
+}

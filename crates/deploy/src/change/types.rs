@@ -1,0 +1,390 @@
+//! A difference between the spec and a server: what differs, how, and how to fix it.
+
+use std::fmt;
+
+use cachewright_diagnostic::{Help, Span, Syntax};
+use cachewright_model::spec::SecretRef;
+
+/// What a difference is about. Reports are in this order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Subject {
+    /// Whether there is a server at all.
+    Server,
+    /// The deployment cannot be changed, only created anew.
+    Replacement,
+    /// The engine or the version of the server.
+    Version,
+    /// Whether it serves clients.
+    State,
+    /// Whether it is a primary or a replica, and whether its link is up.
+    Role,
+    /// The cluster: whether a node is in it, and in its shard.
+    Cluster,
+    /// Slots of a cluster, as ranges.
+    Slots(String),
+    /// A node of the cluster that is not in the spec, by its address.
+    UnknownNode(String),
+    /// What a sentinel monitors: the name of the primary, followed by the option or other part that differs.
+    Watch(String),
+    /// The certificate that it uses.
+    Certificate,
+    Topology,
+    Setting(String),
+    /// An ACL user.
+    User(String),
+    /// The passwords of an ACL user.
+    Password(String),
+    /// The default of a setting, which differs between versions.
+    Default(String),
+    /// A part of the container, unit or managed cache, such as its memory limit.
+    Runtime(&'static str),
+    Data,
+    /// A keyspace. Only `diff` reports these.
+    Keyspace(String),
+    /// A file that the server does not read itself.
+    File(String),
+    /// The files on its host.
+    Files,
+}
+
+impl Subject {
+    pub fn kind(&self) -> &'static str {
+        self.into()
+    }
+
+    /// The name of the setting, user, file and so on. `None` if there is only one subject of this kind.
+    pub fn name(&self) -> Option<&str> {
+        match self {
+            Subject::Server
+            | Subject::Replacement
+            | Subject::Topology
+            | Subject::Data
+            | Subject::Version
+            | Subject::State
+            | Subject::Role
+            | Subject::Cluster
+            | Subject::Certificate
+            | Subject::Files => None,
+            Subject::Runtime(name) => Some(name),
+            Subject::Default(name)
+            | Subject::File(name)
+            | Subject::Keyspace(name)
+            | Subject::Password(name)
+            | Subject::Slots(name)
+            | Subject::UnknownNode(name)
+            | Subject::Watch(name)
+            | Subject::Setting(name)
+            | Subject::User(name) => Some(name),
+        }
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::Setting(name) if name == "*" => f.write_str("all settings"),
+            Subject::User(name) if name == "*" => f.write_str("all users"),
+            Subject::Setting(name) | Subject::File(name) => f.write_str(name),
+            Subject::Runtime(name) => f.write_str(name),
+            Subject::Default(name) => write!(f, "default {name}"),
+            Subject::Keyspace(name) => write!(f, "keyspace {name}"),
+            Subject::Slots(slots) => write!(f, "slots {slots}"),
+            Subject::UnknownNode(address) => write!(f, "node at {address}"),
+            Subject::Watch(name) => write!(f, "watch {name}"),
+            Subject::User(name) => write!(f, "user {name}"),
+            Subject::Password(name) => write!(f, "password of {name}"),
+            Subject::Server
+            | Subject::Replacement
+            | Subject::Topology
+            | Subject::Data
+            | Subject::Version
+            | Subject::State
+            | Subject::Role
+            | Subject::Cluster
+            | Subject::Certificate
+            | Subject::Files => f.write_str(self.kind()),
+        }
+    }
+}
+
+/// The kind of a difference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum ChangeClass {
+    /// The spec has a different value.
+    Changed,
+    /// The spec does not set it, and it is not the server's default.
+    NotInSpec,
+    /// The server matches the spec, but a file on its host does not, so the next start would change the server.
+    AtRestart,
+    /// An expected change, such as a failover or a limit of the machine. It is drift only with `--deny moved`.
+    #[strum(serialize = "moved")]
+    Expected,
+    /// It could not be read or compared.
+    Unreadable,
+}
+
+impl ChangeClass {
+    pub const ALL: [ChangeClass; 5] = [
+        ChangeClass::Changed,
+        ChangeClass::NotInSpec,
+        ChangeClass::AtRestart,
+        ChangeClass::Expected,
+        ChangeClass::Unreadable,
+    ];
+
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+
+    /// Whether it always counts as drift.
+    pub const fn is_drift(self) -> bool {
+        matches!(self, ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart)
+    }
+
+    /// Whether it counts as drift. With `deny_expected`, expected changes do too.
+    pub(crate) const fn counts_as_drift(self, deny_expected: bool) -> bool {
+        self.is_drift() || (deny_expected && matches!(self, ChangeClass::Expected))
+    }
+}
+
+/// Where a difference comes from: the first of rendered file, working file and running server that differs from the spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum DriftSource {
+    /// The rendered file on the host is old.
+    NotRolledOut,
+    /// The rendered file is right, and the next start uses it.
+    #[strum(serialize = "pending-restart")]
+    Pending,
+    /// The server saved its own value in the working file (`CONFIG REWRITE`), where it stays until the next changed
+    /// roll-out.
+    Rewritten,
+    /// `Pending` or `Rewritten`. The checksum of a file with secrets cannot be verified.
+    PendingOrRewritten,
+    /// Set only on the running server, and lost at the next restart.
+    RunningOnly,
+}
+
+impl DriftSource {
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+}
+
+impl fmt::Display for DriftSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            DriftSource::NotRolledOut => "not rolled out: the rendered file on the host does not have it",
+            DriftSource::Pending => "rolled out; takes effect at the next restart",
+            DriftSource::Rewritten => {
+                "CONFIG REWRITE saved it in the working file: it stays until the next changed roll-out or `start.sh --renew`"
+            }
+            DriftSource::PendingOrRewritten => {
+                "the working file differs from the rendered one: a restart is due, or CONFIG REWRITE was run"
+            }
+            DriftSource::RunningOnly => "set only on the running server: lost at the next restart",
+        })
+    }
+}
+
+/// One side of a difference.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ComparedValue {
+    Text(String),
+    /// A secret, which is never shown.
+    Secret,
+    Absent,
+    Unknown,
+}
+
+impl fmt::Display for ComparedValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ComparedValue::Text(text) if text.is_empty() => f.write_str("\"\""),
+            ComparedValue::Text(text) => f.write_str(text),
+            ComparedValue::Secret => f.write_str("(secret)"),
+            ComparedValue::Absent => f.write_str("(none)"),
+            ComparedValue::Unknown => f.write_str("(unknown)"),
+        }
+    }
+}
+
+/// A kind of harm that `apply` only risks if `--allow` names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Risk {
+    /// Keys may be evicted
+    Eviction,
+    /// A server is emptied, or writes may be lost
+    DataLoss,
+    /// Clients may lose their login, permissions or connection
+    Lockout,
+    /// A server becomes open to more clients
+    Exposure,
+    /// Clients get errors for a while
+    Downtime,
+    /// The old version cannot read the data afterwards
+    Irreversible,
+    /// A server that is not in the spec is stopped, or leaves its cluster
+    Removal,
+    /// Another unit is stopped and disabled, and its server replaced
+    Takeover,
+    /// A stopped server gets new files, whose effect on its data is unknown
+    Unchecked,
+}
+
+/// How to fix a difference.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Commands for the running server, in this order. They are safe in its current state.
+    Commands(Vec<ServerCommand>),
+    /// Commands, or a restart if there are none, that could lose data or drop connections.
+    Risky {
+        /// `None` if the order of `apply`'s steps prevents the harm, or if there is little.
+        kind: Option<Risk>,
+        /// What can happen, and what to check first.
+        risk: String,
+        /// The user whose clients may be disconnected.
+        user: Option<String>,
+        /// What to run after the check.
+        commands: Vec<ServerCommand>,
+    },
+    /// A restart with the rendered file.
+    Restart,
+    /// Instructions for a person.
+    Manual(String),
+    /// A suggested edit of the input file, and the syntax in which to print it.
+    Edit(Help, Syntax),
+}
+
+impl Action {
+    /// One command without a password.
+    pub(super) fn command<const N: usize>(words: [&str; N]) -> Self {
+        Action::Commands(vec![ServerCommand::new(words)])
+    }
+
+    /// A restart with a risk to check first.
+    pub(crate) fn risky_restart(kind: impl Into<Option<Risk>>, risk: &str) -> Self {
+        Action::Risky { kind: kind.into(), risk: risk.to_owned(), user: None, commands: Vec::new() }
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServerCommand {
+    /// The command name and arguments, unquoted.
+    pub args: Vec<String>,
+    /// A password, which is the last argument.
+    pub password: Option<PasswordArgument>,
+    /// Passwords that this command removes and later commands add again. It must not run unless all of these secrets
+    /// are available.
+    pub required_secrets: Vec<SecretRef>,
+    /// Whether to send the command without `AUTH`, which the server would reject because it has no password yet.
+    pub skip_auth: bool,
+}
+
+/// An argument with a password that is looked up when the command runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PasswordArgument {
+    /// Precedes the password: `>` or `#` in ACL rules, otherwise empty.
+    pub prefix: &'static str,
+    pub reference: SecretRef,
+}
+
+impl ServerCommand {
+    pub fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
+        ServerCommand { args: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
+    }
+
+    /// The command without its arguments: `CONFIG SET`.
+    pub fn name(&self) -> String {
+        let length = match self.args.first().map(String::as_str) {
+            Some("SENTINEL") if self.args.get(1).is_some_and(|word| word == "CONFIG") => 3,
+            Some("ACL" | "CONFIG" | "SENTINEL" | "CLIENT" | "CLUSTER") => 2,
+            _ => 1,
+        };
+        self.args.iter().take(length).map(String::as_str).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Adds a password as the last argument.
+    pub fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
+        ServerCommand { password: Some(PasswordArgument { prefix, reference: reference.clone() }), ..self }
+    }
+}
+
+/// A difference between the spec and a running server, or between two specs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    pub subject: Subject,
+    pub class: ChangeClass,
+    /// The value in the spec, or the default.
+    pub wanted: ComparedValue,
+    /// The value on the server.
+    pub live: ComparedValue,
+    /// How to fix it, or `None` if there is nothing to do.
+    pub action: Option<Action>,
+    /// Where the spec sets the wanted value.
+    pub span: Option<Span>,
+    pub note: Option<String>,
+    /// Where it comes from, if there are copies of the host's files.
+    pub drift_source: Option<DriftSource>,
+    /// Whether it allows anonymous access. Such a difference is reported first.
+    pub allows_anonymous_access: bool,
+}
+
+impl Change {
+    pub(crate) fn new(
+        subject: Subject,
+        class: ChangeClass,
+        wanted: ComparedValue,
+        live: ComparedValue,
+    ) -> Self {
+        Change {
+            subject,
+            class,
+            wanted,
+            live,
+            action: None,
+            span: None,
+            note: None,
+            drift_source: None,
+            allows_anonymous_access: false,
+        }
+    }
+
+    pub(crate) fn needs_restart(&self) -> bool {
+        match &self.action {
+            Some(Action::Restart) => true,
+            // Removed servers are not restarted, and keyspaces change in the application.
+            Some(Action::Risky { commands, .. }) => {
+                commands.is_empty() && !matches!(self.subject, Subject::Server | Subject::Keyspace(_))
+            }
+            _ => false,
+        }
+    }
+
+    /// Something that could not be read or compared, and why.
+    pub(crate) fn unreadable(subject: Subject, reason: impl Into<String>) -> Self {
+        Change::new(subject, ChangeClass::Unreadable, ComparedValue::Unknown, ComparedValue::Unknown)
+            .note(reason)
+    }
+
+    #[must_use]
+    pub(crate) fn action(mut self, action: Action) -> Self {
+        self.action = Some(action);
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn with_span(mut self, span: Option<Span>) -> Self {
+        self.span = span;
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn note(mut self, note: impl Into<String>) -> Self {
+        self.note = Some(note.into());
+        self
+    }
+}

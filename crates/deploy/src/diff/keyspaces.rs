@@ -1,0 +1,251 @@
+//! Changes of keyspaces. No server reports them, but they decide what happens to stored entries and queued writes.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::KeyTemplate;
+use cachewright_model::{Keyspace, Model, Tag};
+
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+
+/// One change for each keyspace that is new, changed or removed, with the name of its deployment.
+pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
+    let find =
+        |model: &'_ Model, name: &str| model.keyspaces.iter().position(|other| other.name.value == name);
+    let old_tags: Vec<&Tag> = old.keyspaces.iter().flat_map(|keyspace| &keyspace.tags).collect();
+    let kept_or_removed =
+        old.keyspaces.iter().map(|old| (Some(old), find(new, &old.name).map(|index| &new.keyspaces[index])));
+    let added =
+        new.keyspaces.iter().filter(|new| find(old, &new.name).is_none()).map(|new| (None, Some(new)));
+    let with_deployment = |(old, new): (Option<&Keyspace>, Option<&Keyspace>)| {
+        Some((old.or(new)?.deployment.value.clone(), change(old, new, &old_tags)?))
+    };
+    kept_or_removed.chain(added).filter_map(with_deployment).collect()
+}
+
+/// How many keyspaces change, and how many of their queues must be drained first.
+pub(super) fn count(changes: &[(String, Change)]) -> (usize, usize) {
+    let changes = changes.iter().filter(|(_, change)| matches!(change.subject, Subject::Keyspace(_)));
+    let loses_writes = |(_, change): &&(String, Change)| {
+        matches!(change.action, Some(Action::Risky { kind: Some(Risk::DataLoss), .. }))
+    };
+    (changes.clone().count(), changes.filter(loses_writes).count())
+}
+
+fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> Option<Change> {
+    let (mut before, mut after) = (old.map(options), new.map(options));
+    match (&mut before, &mut after) {
+        (Some(before), Some(after)) => {
+            let differing = before.drain(..).zip(after.drain(..)).filter(|(old, new)| old.1 != new.1);
+            (*before, *after) = differing.unzip();
+        }
+        (only, None) | (None, only) => only.iter_mut().for_each(|options| options.truncate(1)),
+    }
+    let span = after.iter().flatten().find_map(|option| option.2).or(new.map(|new| new.name.span));
+    let describe = |options: Option<Vec<KeyspaceOption>>| match options {
+        Some(options) if options.is_empty() => None,
+        Some(options) => {
+            let words: Vec<String> =
+                options.into_iter().map(|(key, value, _)| format!("{key}={value}")).collect();
+            Some(ComparedValue::Text(words.join(" ")))
+        }
+        None => Some(ComparedValue::Absent),
+    };
+    let subject = Subject::Keyspace(old.or(new)?.name.value.clone());
+    let change =
+        Change::new(subject, ChangeClass::Changed, describe(after)?, describe(before)?).with_span(span);
+    let risky = |kind, risk| Action::Risky { kind, risk, user: None, commands: Vec::new() };
+    let Some(old) = old else {
+        let risk =
+            "old processes change its tags without regard to it: replace all of them before you use it";
+        let needs_new_clients = new.is_some_and(|new| needs_more_from_old_tags(new, old_tags));
+        return Some(if needs_new_clients { change.action(risky(None, risk.to_owned())) } else { change });
+    };
+    Some(match (old.queue_key().filter(|_| !new.is_some_and(|new| keeps_queue(old, new))), new) {
+        (Some(queue), _) => {
+            let risk = format!(
+                "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run \
+                 `flush` with the old client until `HLEN {queue}`, sent as an admin, is 0"
+            );
+            change.action(risky(Some(Risk::DataLoss), risk))
+        }
+        (None, None) => change,
+        (None, Some(new)) => match rollout_risk(old, new) {
+            Some(risk) => change.action(risky(None, risk.to_owned())),
+            None if restarts_empty(old, new) => change.note(
+                "old and new processes cannot read each other's entries, so the database gets more loads",
+            ),
+            None => change,
+        },
+    })
+}
+
+/// A key of the spec, its value, and where it is set.
+type KeyspaceOption = (&'static str, String, Option<Span>);
+
+/// What applications depend on, with `key` first. Estimates such as `entries` are not among it.
+fn options(keyspace: &Keyspace) -> Vec<KeyspaceOption> {
+    let spec = &keyspace.spec;
+    let list = |tags: Vec<&Tag>| {
+        format!("[{}]", tags.iter().map(|tag| tag.key.to_string()).collect::<Vec<_>>().join(","))
+    };
+    let none = || "none".to_owned();
+    let local = spec.local_cache.as_ref().and_then(|local| local.entries.zip(local.staleness));
+    vec![
+        ("key", keyspace.key.to_string(), Some(keyspace.key.span)),
+        ("deployment", keyspace.deployment.value.clone(), Some(keyspace.deployment.span)),
+        ("type", keyspace.data_type.name().to_owned(), Some(keyspace.data_type.span)),
+        ("strategy", keyspace.strategy.name().to_owned(), Some(keyspace.strategy.span)),
+        ("ttl", spec.ttl.map_or_else(none, |ttl| format!("{}s", ttl.0)), spec.ttl.map(|ttl| ttl.span)),
+        ("tags", list(keyspace.key_tags().collect()), spec.tags.as_ref().map(|tags| tags.span)),
+        ("value-tags", list(keyspace.value_tags().collect()), spec.value_tags.as_ref().map(|tags| tags.span)),
+        ("encoding", keyspace.encoding().name().to_owned(), spec.encoding.map(|encoding| encoding.span)),
+        (
+            "local-cache",
+            local.map_or_else(none, |(entries, staleness)| format!("{}/{}s", entries.value, staleness.0)),
+            spec.local_cache.as_ref().map(|local| local.span),
+        ),
+        (
+            "partial-updates",
+            keyspace.has_partial_updates().to_string(),
+            spec.partial_updates.map(|one| one.span),
+        ),
+        (
+            "wait-for-replica",
+            keyspace.waits_for_replica().to_string(),
+            spec.wait_for_replica.map(|one| one.span),
+        ),
+    ]
+}
+
+/// Whether two templates make the same keys, even if parameters have new names.
+fn makes_same_keys(old: &KeyTemplate, new: &KeyTemplate) -> bool {
+    let without_names = |key: &KeyTemplate| key.substitute(|_, kind| kind.placeholder(""));
+    without_names(old) == without_names(new) && has_same_parameters(old, new)
+}
+
+/// The same types in the same order. A name that moves to another position changes what the values mean.
+fn has_same_parameters(old: &KeyTemplate, new: &KeyTemplate) -> bool {
+    let has_moved =
+        |(name, other): (&str, &str)| name != other && new.parameters().any(|(one, _)| one == name);
+    old.parameters().map(|(_, kind)| kind).eq(new.parameters().map(|(_, kind)| kind))
+        && !old.parameters().zip(new.parameters()).any(|(old, new)| has_moved((old.0, new.0)))
+}
+
+/// Whether the new client finds the old one's queued writes, which it stores by the positions of their parameters.
+fn keeps_queue(old: &Keyspace, new: &Keyspace) -> bool {
+    old.deployment.value == new.deployment.value
+        && old.queue_key() == new.queue_key()
+        && has_same_parameters(&old.key, &new.key)
+}
+
+/// Whether a new keyspace needs those who invalidate an existing tag to drain its queue, or to delete a family version.
+fn needs_more_from_old_tags(new: &Keyspace, old_tags: &[&Tag]) -> bool {
+    new.tags.iter().any(|tag| {
+        let old = old_tags.iter().find(|old| old.name == tag.name);
+        old.is_some_and(|old| new.queue_key().is_some() || (tag.is_from_value && old.family_key.is_none()))
+    })
+}
+
+/// Each tag with the positions of its parameters in the key, or the names of their fields in the value.
+fn tag_shapes(keyspace: &Keyspace) -> Vec<String> {
+    let origin = |name: &str| {
+        let position = keyspace.key.parameters().position(|(other, _)| other == name);
+        position.map_or(name.to_owned(), |position| position.to_string())
+    };
+    keyspace.tags.iter().map(|tag| tag.key.substitute(|name, kind| kind.placeholder(&origin(name)))).collect()
+}
+
+fn has_same_tags(old: &Keyspace, new: &Keyspace) -> bool {
+    BTreeSet::from_iter(tag_shapes(old)) == BTreeSet::from_iter(tag_shapes(new))
+}
+
+/// What can go wrong while processes with the old and the new client run side by side.
+fn rollout_risk(old: &Keyspace, new: &Keyspace) -> Option<&'static str> {
+    let has_moved = old.deployment.value != new.deployment.value || !makes_same_keys(&old.key, &new.key);
+    if !old.is_cached() || !new.is_cached() {
+        let changes_format = old.data_type.value != new.data_type.value || old.is_cached() != new.is_cached();
+        return match (has_moved, changes_format) {
+            (true, _) => Some("the application no longer finds the existing keys: copy those that it needs"),
+            (false, true) => Some("the existing keys have the old format: give the keyspace a new prefix"),
+            (false, false) => None,
+        };
+    }
+    if has_moved {
+        Some(
+            "it starts empty, and old and new processes do not see each other's invalidations: replace all at once, or \
+             accept stale values until `ttl` ends",
+        )
+    } else if !has_same_tags(old, new) {
+        Some(
+            "old and new processes have different tags, and miss each other's invalidations: replace all at once, or accept stale values \
+             until `ttl` ends",
+        )
+    } else if old.queue_key().is_none() && new.queue_key().is_some() {
+        Some("old processes do not see queued writes: replace all of them before the first `put`")
+    } else {
+        None
+    }
+}
+
+fn restarts_empty(old: &Keyspace, new: &Keyspace) -> bool {
+    new.is_cached()
+        && (old.data_type.value != new.data_type.value
+            || old.encoding() != new.encoding()
+            || tag_shapes(old) != tag_shapes(new)
+            || !old.value_tags().map(|tag| &tag.key.value).eq(new.value_tags().map(|tag| &tag.key.value)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use cachewright_lint::example::compile_example;
+
+    use super::*;
+
+    const SPEC: &str = r#"format = 1
+name = "shop"
+hosts.a.address = "127.0.0.1"
+redis.main = { version = "7.2", topology = "standalone", hosts = ["a"], config.appendonly = true }
+[keyspaces]
+cart = { deployment = "main", key = "cart:{shop:int}:{user:int}", ttl = "1h", strategy = "write-behind" }
+page = { deployment = "main", key = "page:{path}", ttl = "2h", tags = ["site:{path}"], entries = 10 }
+scores = { deployment = "main", key = "scores", type = "zset" }
+"#;
+
+    #[test]
+    fn each_edit_says_what_happens_to_entries_and_queued_writes() {
+        let (old, mut text) = (compile_example(SPEC, &[]).model.unwrap(), String::new());
+        for (from, to) in [
+            ("{user:int}", "{user_id:int}"),
+            ("{shop:int}:{user:int}", "{user:int}:{shop:int}"),
+            ("{user:int}", "{user:uuid}"),
+            ("cart:", "basket:"),
+            ("cart = ", "basket = "),
+            ("write-behind", "write-through"),
+            ("\"1h\"", "\"1h\", encoding = \"msgpack\""),
+            ("{path}", "{url}"),
+            ("page:{path}", "page:{path}:v2"),
+            ("[\"site:{path}\"]", "[]"),
+            ("\"2h\"", "\"1m\", local-cache = { entries = 9, staleness = \"1s\" }"),
+            ("\"2h\"", "\"2h\", strategy = \"write-behind\""),
+            ("\"1h\"", "\"1h\", tags = [\"site:{shop}\"]"),
+            ("scores =", "b = { deployment = 'main', key = 'b', value-tags = ['site:{path}'] }\nscores ="),
+            ("scores =", "b = { deployment = 'main', key = 'b:{path}', tags = ['site:{path}'] }\nscores ="),
+            ("entries = 10", "entries = 99"),
+            ("zset", "set"),
+            ("\"scores\"", "\"ranks\""),
+            ("scores = ", "# "),
+        ] {
+            let found = changes(&old, &compile_example(&SPEC.replace(from, to), &[]).model.unwrap());
+            writeln!(text, "{from:?} => {to:?}: {:?}", count(&found)).unwrap();
+            for (_, Change { subject, live, wanted, action, note, .. }) in found {
+                writeln!(text, "    {subject}: {live} -> {wanted}").unwrap();
+                let risk = if let Some(Action::Risky { risk, .. }) = action { Some(risk) } else { None };
+                risk.iter().chain(&note).for_each(|line| writeln!(text, "        {line}").unwrap());
+            }
+        }
+        insta::assert_snapshot!(text);
+    }
+}

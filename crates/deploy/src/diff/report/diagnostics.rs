@@ -1,0 +1,54 @@
+//! Converts a diff to diagnostics for the CI formats.
+
+use cachewright_diagnostic::output::ci;
+use cachewright_diagnostic::output::ci::{CiFormat, Suite};
+use cachewright_diagnostic::{Diagnostic, Level};
+
+use super::{DeploymentSection, DiffReport, action_label, describe_value_change, risk, sections};
+use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
+use crate::change::{Change, Subject};
+
+pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
+    let mut suites: Vec<Suite> =
+        sections(report).into_iter().map(|(name, section)| suite(report, &name, section)).collect();
+    if suites.is_empty() {
+        suites.push(Suite::new(&report.model.name, [], report.sources));
+    }
+    ci::render(format, "diff", Some(&report.model.name), suites, |rule, level| {
+        level == Level::Error || rule == NEEDS_RESTART
+    })
+}
+
+fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
+    let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
+    for group in section.groups {
+        let nodes: Vec<String> = group.nodes.iter().map(|node| format!("{name}/{node}")).collect();
+        // The list of changed files only matters if nothing else explains it.
+        let changes = group
+            .changes
+            .iter()
+            .filter(|change| change.subject != Subject::Files || group.changes.len() == 1);
+        diagnostics.extend(changes.map(|change| describe(report, name, &nodes, change)));
+        all_nodes.extend(nodes);
+    }
+    let mut suite = Suite { nodes: all_nodes, ..Suite::new(name, diagnostics, report.sources) };
+    suite.messages.splice(0..0, section.messages.into_iter().map(|upgrade| upgrade.message));
+    suite
+}
+
+fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change: &Change) -> Diagnostic {
+    let rule = match risk(change) {
+        _ if change.needs_restart() => NEEDS_RESTART,
+        Some(_) => RISKY_CHANGE,
+        None => PLANNED_CHANGE,
+    };
+    let details: Vec<String> = [describe_value_change(change), action_label(change)]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .collect();
+    let title = format!("{}: {}", change.subject, details.join("; "));
+    let title = if nodes.is_empty() { format!("{deployment}: {title}") } else { title };
+    let diagnostic =
+        Diagnostic::new(rule, change.span.unwrap_or(report.default_span), title).on_nodes(nodes.to_vec());
+    risk(change).into_iter().chain(change.note.as_deref()).fold(diagnostic, Diagnostic::note)
+}

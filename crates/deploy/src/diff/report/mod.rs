@@ -1,0 +1,262 @@
+//! Reports of `diff`: what an edit of the spec changes on the servers. One file per format.
+
+mod diagnostics;
+mod human;
+mod json;
+mod markdown;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::output::ci::CiFormat;
+use cachewright_diagnostic::output::messages;
+use cachewright_diagnostic::output::messages::Message;
+use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
+use cachewright_model::{Model, SentinelSet};
+
+use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
+use crate::change::{Action, Change, ComparedValue, Subject};
+use crate::diff::{Diff, DiffSummary, UpgradeDiagnostics};
+use crate::plan::Step;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum DiffFormat {
+    /// For people
+    Human,
+    /// For a comment on a pull request
+    Markdown,
+    /// For programs: see docs/diff.md
+    Json,
+    /// JUnit XML: a node is a case
+    Junit,
+    /// Annotations for GitHub workflows, at the lines of the new spec
+    Github,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct DiffReport<'a> {
+    pub diff: &'a Diff<'a>,
+    /// Empty unless two specs are compared.
+    pub steps: &'a [Step],
+    /// The new spec.
+    pub model: &'a Model,
+    pub sources: &'a Sources,
+    /// The location of changes that have none of their own.
+    pub default_span: Span,
+}
+
+pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
+    match format {
+        DiffFormat::Human => human::render(report, color),
+        DiffFormat::Markdown => markdown::render(report),
+        DiffFormat::Json => json::render(report),
+        DiffFormat::Junit => diagnostics::render(report, CiFormat::Junit),
+        DiffFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        DiffFormat::Github => {
+            diagnostics::render(report, CiFormat::Github) + &summary(report.diff.summary()) + "\n"
+        }
+    }
+}
+
+/// The changes that some nodes of a deployment have in common.
+struct ChangeGroup<'a> {
+    /// The nodes; empty for the deployment as a whole.
+    nodes: Vec<String>,
+    changes: Vec<&'a Change>,
+}
+
+/// A diagnostic that `check` reports only after the change.
+struct UpgradeMessage {
+    message: Message,
+    is_fixed: bool,
+}
+
+impl UpgradeMessage {
+    fn label(&self) -> &'static str {
+        if self.is_fixed { "fixed" } else { self.message.level.name() }
+    }
+
+    /// The title and the help on one line.
+    fn text(&self) -> String {
+        let fields = &self.message.fields;
+        [std::slice::from_ref(&fields.message), &fields.help].concat().join("; ")
+    }
+}
+
+/// Everything that is reported for one deployment.
+#[derive(Default)]
+struct DeploymentSection<'a> {
+    /// Most severe first.
+    messages: Vec<UpgradeMessage>,
+    groups: Vec<ChangeGroup<'a>>,
+}
+
+/// Groups the diff by deployment, and within one by the nodes that have the same changes.
+fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'a>> {
+    let diff = report.diff;
+    let mut sections: BTreeMap<String, DeploymentSection<'a>> = BTreeMap::new();
+    for (name, message) in upgrade_messages(diff) {
+        sections.entry(name).or_default().messages.push(message);
+    }
+    for (name, change) in &diff.deployments {
+        let groups = &mut sections.entry(name.clone()).or_default().groups;
+        match groups.first_mut() {
+            Some(group) => group.changes.push(change),
+            None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
+        }
+    }
+    for (name, indexes) in
+        node_indexes_by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir()))
+    {
+        let shared_groups = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
+        sections.entry(name).or_default().groups.extend(shared_groups.into_iter().map(|block| ChangeGroup {
+            nodes: block.node_indexes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
+            changes: block.differences,
+        }));
+    }
+    sections
+}
+
+/// Each message with the name of its deployment, or else of its file.
+fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
+    let mut all = Vec::new();
+    for UpgradeDiagnostics { diagnostics, sources, secrets, is_auto_fixable: is_fixed } in &diff.diagnostics {
+        let report =
+            cachewright_diagnostic::output::json::CheckReport { diagnostics, sources, redact: secrets };
+        for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
+            let name = match &diagnostic.owner {
+                Some(Owner::Deployment(name)) => name.clone(),
+                Some(Owner::Sentinels(name)) => SentinelSet::dir_name(name),
+                None => message.fields.file.clone(),
+            };
+            all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));
+        }
+    }
+    all.sort_by_key(|(_, upgrade)| upgrade.message.level);
+    all
+}
+
+/// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
+fn action_label(change: &Change) -> String {
+    match (&change.subject, &change.action) {
+        (Subject::Server | Subject::Replacement | Subject::Keyspace(_), Some(Action::Risky { .. })) => {
+            "check first".to_owned()
+        }
+        (Subject::File(_), None) => "next start".to_owned(),
+        (_, None) => String::new(),
+        (_, Some(Action::Commands(_))) => "live".to_owned(),
+        (_, Some(Action::Risky { commands, .. })) if !commands.is_empty() => "live, check first".to_owned(),
+        (_, Some(Action::Risky { .. })) => "restart, check first".to_owned(),
+        (_, Some(Action::Restart)) => "restart".to_owned(),
+        (_, Some(Action::Manual(text))) => text.clone(),
+        (_, Some(Action::Edit(help, syntax))) => cachewright_diagnostic::output::help::render(help, *syntax),
+    }
+}
+
+/// What can go wrong with a change.
+fn risk(change: &Change) -> Option<&str> {
+    match &change.action {
+        Some(Action::Risky { risk, .. }) => Some(risk),
+        _ => None,
+    }
+}
+
+/// Describes the old and new value. Long values are reduced to the part that differs.
+fn describe_value_change(change: &Change) -> String {
+    let (old, new) = (&change.live, &change.wanted);
+    match (&change.subject, old, new) {
+        (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
+        (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
+        (Subject::Server, ..) => format!("renamed from {old}"),
+        (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
+        (Subject::Data | Subject::Replacement, ..)
+        | (Subject::File(_) | Subject::User(_), ComparedValue::Unknown, _)
+        | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
+        (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
+        (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
+        (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
+        (_, ComparedValue::Secret, ComparedValue::Secret) => "new secret".to_owned(),
+        (Subject::User(_), ComparedValue::Text(old), ComparedValue::Text(new)) => acl_rule_changes(old, new),
+        (_, ComparedValue::Text(old), ComparedValue::Text(new))
+            if old.len() + new.len() > MAX_FULL_VALUES_LEN =>
+        {
+            elide_common_words(old, new)
+        }
+        _ => format!("{old} → {new}"),
+    }
+}
+
+/// Longer values are reduced to what differs.
+const MAX_FULL_VALUES_LEN: usize = 60;
+
+/// Formats `old → new`, replacing their common leading and trailing words with `…`.
+fn elide_common_words(old: &str, new: &str) -> String {
+    let (old, new): (Vec<&str>, Vec<&str>) = (old.split(' ').collect(), new.split(' ').collect());
+    let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
+    let (old, new) = (&old[start..], &new[start..]);
+    let end = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new).count();
+    let part = |words: &[&str]| {
+        let (before, after) = (if start > 0 { "… " } else { "" }, if end > 0 { " …" } else { "" });
+        format!("{before}{}{after}", words[..words.len() - end].join(" "))
+    };
+    format!("{} → {}", part(old), part(new))
+}
+
+fn acl_rule_changes(old: &str, new: &str) -> String {
+    let differing = |words: &str, others: &str| -> Vec<String> {
+        let others: Vec<&str> = others.split(' ').collect();
+        words.split(' ').filter(|word| !others.contains(word)).map(str::to_owned).collect()
+    };
+    let (removed, added) = (differing(old, new), differing(new, old));
+    match (removed.concat().as_str(), added.concat().as_str()) {
+        ("on", "off") => return "disabled".to_owned(),
+        // The versions have different defaults for channel permissions.
+        ("allchannels" | "&*", "") => return "loses all channels".to_owned(),
+        ("resetchannels", "") => return "gets all channels".to_owned(),
+        _ => {}
+    }
+    let part =
+        |word: &str, rules: Vec<String>| (!rules.is_empty()).then(|| format!("{word} {}", rules.join(" ")));
+    let parts: Vec<String> = part("without", removed).into_iter().chain(part("with", added)).collect();
+    if parts.is_empty() { "rules in another order".to_owned() } else { parts.join(", ") }
+}
+
+/// How much there is to do, in one line.
+fn summary(summary: DiffSummary) -> String {
+    let DiffSummary {
+        errors,
+        partly_compared,
+        changed_at_runtime: live,
+        files_only: files,
+        restarted,
+        needs_migration: migrated,
+        added,
+        removed,
+        replaced,
+        changed_deployments,
+        moved_slots: slots,
+        changed_keyspaces,
+        queues_to_drain,
+    } = summary;
+    let parts = [
+        (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
+        (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
+        (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
+        (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
+        (restarted, format!("rolling restart of {}", pluralize(restarted, "node"))),
+        (live, format!("live changes on {}", pluralize(live, "node"))),
+        (files, format!("only new files for {}", pluralize(files, "node"))),
+        (added, pluralize(added, "new node")),
+        (removed, format!("{} removed", pluralize(removed, "node"))),
+        (slots, format!("{} move", pluralize(slots, "slot"))),
+        (changed_keyspaces, format!("{} changed", pluralize(changed_keyspaces, "keyspace"))),
+        (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
+    ];
+    let parts: Vec<String> =
+        parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();
+    if parts.is_empty() { "no server changes".to_owned() } else { parts.join(", ") }
+}

@@ -1,0 +1,207 @@
+//! `diff` and `upgrade` for servers that have no spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin, quoted_list};
+use cachewright_lint::fix::{EditedFile, diagnostic_key};
+use cachewright_lint::{Compiled, is_model_rule};
+use cachewright_model::spec::Date;
+use cachewright_scan::existing::{check_stack, stated_release};
+use cachewright_scan::import::{ImportedSpec, import_with_secrets};
+use cachewright_scan::{ExistingServer, ImportedSecrets, Stack};
+use cachewright_servers::catalog::{Engine, Release, supported_minors};
+
+use super::{CompareError, UpgradeRequest};
+use crate::diff::{Diff, ImportedSide, UpgradeDiagnostics, diff_existing};
+use crate::upgrade::{is_known_version, target_engine};
+
+/// Two states of the same servers.
+pub struct StackComparison {
+    old: ImportedSide,
+    pub new: ImportedSide,
+    /// The findings that only the new state has, and what could not be read in either.
+    findings: [Compiled; 2],
+}
+
+impl StackComparison {
+    /// `release` applies to the servers that do not state theirs.
+    pub fn new(
+        mut old: Stack,
+        new: Stack,
+        release: Option<Release>,
+        today: Date,
+    ) -> Result<Self, CompareError> {
+        // Two files with one server each describe the same server, whatever they are called.
+        if let ([old], [new]) = (old.servers.as_mut_slice(), new.servers.as_slice()) {
+            old.declaration.value.clone_from(&new.declaration.value);
+        }
+        let mut findings = [&old, &new].map(|stack| check_stack(stack, release, today));
+        let release = release.or_else(|| assumed_release(&findings[1]));
+        keep_new_and_unknown(&mut findings);
+        let (old, secrets) = import_side(old, ImportedSecrets::default(), release, today)?;
+        let (new, _) = import_side(new, secrets, release, today)?;
+        Ok(StackComparison { old, new, findings })
+    }
+
+    pub fn diff(&self) -> Diff<'_> {
+        let findings = self.findings.iter().filter(|checked| !checked.diagnostics.is_empty());
+        let batches = findings.map(|checked| UpgradeDiagnostics {
+            diagnostics: checked.diagnostics.clone(),
+            sources: checked.sources.clone(),
+            secrets: checked.secret_spans(),
+            is_auto_fixable: false,
+        });
+        Diff { diagnostics: batches.collect(), ..diff_existing(&self.old, &self.new) }
+    }
+
+    /// The files with the new versions in their image tags. Fails for a tag whose new form is not certain.
+    pub fn retagged_files(&self) -> Result<BTreeMap<PathBuf, EditedFile>, String> {
+        if self.findings[1].diagnostics.has_errors() {
+            return Err("nothing was written: fix the errors first".to_owned());
+        }
+        let (sources, mut images) = (&self.old.stack.sources, BTreeMap::new());
+        for (old, new) in self.old.stack.servers.iter().zip(&self.new.stack.servers) {
+            let Some(target) = new.release.filter(|_| old.release != new.release) else { continue };
+            let tag = old.release.filter(|tag| tag.engine == target.engine);
+            let is_shared = self
+                .new
+                .stack
+                .servers
+                .iter()
+                .filter_map(|server| server.release)
+                .any(|other| other.span == target.span && other.value != target.value);
+            let image =
+                tag.filter(|_| !is_shared).and_then(|tag| retag(sources.slice(tag.span), target.value));
+            let manual = || {
+                format!(
+                    "{}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand",
+                    sources.locate(target.span)
+                )
+            };
+            images.insert(target.span, image.ok_or_else(manual)?);
+        }
+        let mut files = BTreeMap::new();
+        for (span, image) in images.into_iter().rev() {
+            let source = sources.get(span.source);
+            let unedited = || EditedFile {
+                name: source.name.clone(),
+                old: source.text.clone(),
+                new: source.text.clone(),
+            };
+            files
+                .entry(PathBuf::from(&source.name))
+                .or_insert_with(unedited)
+                .new
+                .replace_range(span.range(), &image);
+        }
+        Ok(files)
+    }
+}
+
+/// Digests and suffixes such as `-alpine3.18` or `-debian-12-r4` do not carry over to another version.
+fn retag(image: &str, release: Release) -> Option<String> {
+    let (name, tag) = image.rsplit_once(':').filter(|_| !image.contains(['@', '$']))?;
+    let suffix = tag.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+    matches!(suffix, "" | "-alpine").then(|| format!("{name}:{}{suffix}", release.versions))
+}
+
+/// Import must not guess a different version for each side.
+fn assumed_release(checked: &Compiled) -> Option<Release> {
+    let assumed = checked.servers.iter().find(|server| server.is_release_assumed)?.release;
+    let minor =
+        supported_minors(assumed.engine).iter().find(|minor| minor.range.contains(assumed.versions.first))?;
+    Some(Release { versions: minor.range, ..assumed })
+}
+
+fn keep_new_and_unknown([old, new]: &mut [Compiled; 2]) {
+    let keys = |checked: &Compiled| checked.diagnostics.iter().map(diagnostic_key).collect::<BTreeSet<_>>();
+    let (old_keys, new_keys) = (keys(old), keys(new));
+    let is_unknown = |diagnostic: &Diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED;
+    let reported: Vec<_> = new
+        .diagnostics
+        .iter()
+        .filter(|found| is_unknown(found))
+        .filter_map(|found| found.owner.clone())
+        .collect();
+    old.diagnostics.retain_mut(|found| {
+        let is_reported = found.owner.take().is_some_and(|owner| reported.contains(&owner));
+        is_unknown(found) && !is_reported && !new_keys.contains(&diagnostic_key(found))
+    });
+    new.diagnostics.retain_mut(|found| {
+        // Without an owner, reports list it under its file.
+        found.owner = None;
+        is_unknown(found) || !old_keys.contains(&diagnostic_key(found))
+    });
+}
+
+fn import_side(
+    stack: Stack,
+    secrets: ImportedSecrets,
+    release: Option<Release>,
+    today: Date,
+) -> Result<(ImportedSide, ImportedSecrets), CompareError> {
+    let ImportedSpec { mut compiled, nodes, lines, secrets, .. } =
+        import_with_secrets("servers", &stack, secrets, release, today).map_err(CompareError::Usage)?;
+    compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
+    let invalid =
+        || CompareError::Usage("cannot compare these servers; `cachewright import` shows why".to_owned());
+    let model = compiled.take_checked_model().ok_or_else(invalid)?;
+    let lost = lines.into_iter().filter(|line| line.outcome.severity().is_some());
+    Ok((ImportedSide { stack, model, nodes, lost_directives: lost.map(|line| line.name).collect() }, secrets))
+}
+
+impl UpgradeRequest<'_> {
+    /// Compares the servers with themselves on the new version. Fails if they do not start as they are.
+    pub fn preview_stack(&self, stack: &Stack, today: Date) -> Result<StackComparison, CompareError> {
+        let upgraded = self.apply_to(stack.clone()).map_err(CompareError::Usage)?;
+        let mut current = check_stack(stack, self.from, today);
+        current.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.is_lint());
+        if current.diagnostics.has_errors() {
+            return Err(CompareError::DoesNotStart(Box::new(current)));
+        }
+        StackComparison::new(stack.clone(), upgraded, self.from, today)
+    }
+
+    fn apply_to(&self, mut stack: Stack) -> Result<Stack, String> {
+        let name = |server: &ExistingServer| server.path().to_string_lossy().into_owned();
+        let names: BTreeSet<String> = stack.servers.iter().map(name).collect();
+        if let Some(unknown) = self.deployments.iter().find(|name| !names.contains(*name)) {
+            let known: Vec<&str> = names.iter().map(String::as_str).collect();
+            return Err(format!("there is no server `{unknown}`, only {}", quoted_list(&known)));
+        }
+        let is_selected = |server: &ExistingServer| {
+            !server.is_fork() && (self.deployments.is_empty() || self.deployments.contains(&name(server)))
+        };
+        let engine_of = |server: &ExistingServer| {
+            stated_release(server, self.from)
+                .map(|release| release.engine)
+                .or(server.engine)
+                .unwrap_or(Engine::Redis)
+        };
+        let (to, versions) = self.to;
+        let engines = stack.servers.iter().filter(|server| is_selected(server)).map(engine_of).collect();
+        let to = target_engine(to, versions, &engines)?;
+        let can_run = |engine: Engine| match to {
+            Some(to) => (engine == Engine::Memcached) == (to == Engine::Memcached),
+            None => is_known_version(engine, versions),
+        };
+        if !engines.into_iter().any(can_run) {
+            return Err(format!("none of the servers can run {versions}"));
+        }
+        for server in
+            stack.servers.iter_mut().filter(|server| is_selected(server) && can_run(engine_of(server)))
+        {
+            let current = stated_release(server, self.from).ok_or_else(|| {
+                format!("which version does `{}` run now? Add it, for example `--version 7.2`", name(server))
+            })?;
+            let (engine, span) = (
+                to.unwrap_or(current.engine),
+                server.release.map_or(server.declaration.span, |tag| tag.span),
+            );
+            (server.engine, server.release) =
+                (Some(engine), Some(Spanned::new(Release { engine, versions }, span)));
+        }
+        Ok(stack)
+    }
+}

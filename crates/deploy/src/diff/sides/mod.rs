@@ -1,0 +1,110 @@
+//! Prepares the two sides of a comparison: two inputs for `diff`, or one input before and after an `upgrade`.
+
+mod existing;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use cachewright_diagnostic::Sources;
+use cachewright_lint::fix::EditedFile;
+use cachewright_lint::{Compiled, is_model_rule};
+use cachewright_model::spec::Date;
+use cachewright_model::{Checked, Model};
+use cachewright_render::{Artifact, RenderError, RenderOptions, render_all};
+use cachewright_scan::input::Input;
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
+
+pub use self::existing::StackComparison;
+use crate::diff::{Diff, DiffSide, UpgradeDiagnostics, diff};
+use crate::upgrade::{new_diagnostics, upgrade_edits};
+
+pub enum CompareError {
+    Usage(String),
+    /// Its diagnostics say why it cannot be rendered.
+    InvalidSpec(Box<Compiled>),
+    /// Its diagnostics say why an existing server refuses its configuration.
+    DoesNotStart(Box<Compiled>),
+    Render(Box<Compiled>, Vec<RenderError>),
+}
+
+pub struct RenderedSpec {
+    pub sources: Sources,
+    pub model: Checked<Model>,
+    artifacts: Vec<Artifact>,
+}
+
+impl RenderedSpec {
+    pub fn new(compiled: Compiled) -> Result<Self, CompareError> {
+        let Some(model) = compiled.checked_model() else {
+            return Err(CompareError::InvalidSpec(Box::new(compiled)));
+        };
+        match render_all(&model, &RenderOptions::default()) {
+            Ok(artifacts) => Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
+            Err(errors) => Err(CompareError::Render(Box::new(compiled), errors)),
+        }
+    }
+
+    /// Renders a spec even if the rules of `check` reject it. Servers that already run on it must still be comparable.
+    pub fn ignoring_rules(mut compiled: Compiled) -> Result<Self, CompareError> {
+        compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
+        Self::new(compiled)
+    }
+
+    pub fn as_diff_side(&self) -> DiffSide<'_> {
+        DiffSide { model: &self.model, files: &self.artifacts }
+    }
+}
+
+pub struct UpgradeRequest<'a> {
+    /// The current release, for configuration files that do not state it.
+    pub from: Option<Release>,
+    /// The engine and version to upgrade to. Without an engine, each deployment keeps its own.
+    pub to: (Option<Engine>, VersionRange),
+    /// The deployments to upgrade. Empty means all of them.
+    pub deployments: &'a [String],
+}
+
+/// An input before and after an upgrade, which was applied in memory.
+pub struct UpgradePreview {
+    /// `None` if the input already has the requested version.
+    pub old: Option<RenderedSpec>,
+    pub new: RenderedSpec,
+    /// What `check` reports only after the upgrade.
+    pub diagnostics: Vec<UpgradeDiagnostics>,
+    pub edited_files: BTreeMap<PathBuf, EditedFile>,
+}
+
+impl UpgradeRequest<'_> {
+    pub fn preview(&self, input: &Input, today: Date) -> Result<UpgradePreview, CompareError> {
+        let compiled = input.compile(today);
+        let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Usage)?;
+        if edits.is_empty() {
+            let new = RenderedSpec::ignoring_rules(compiled)?;
+            return Ok(UpgradePreview {
+                old: None,
+                new,
+                diagnostics: Vec::new(),
+                edited_files: BTreeMap::new(),
+            });
+        }
+        let cannot_edit = || {
+            CompareError::Usage(
+                "cannot edit the spec: set `version` by hand, and use `cachewright diff`".to_owned(),
+            )
+        };
+        let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
+        let diagnostics = new_diagnostics(&edited.old.diagnostics, &edited.new);
+        let new =
+            edited.without_unsupported_settings.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
+        let old = RenderedSpec::ignoring_rules(edited.old)?;
+        let new = RenderedSpec::ignoring_rules(new)?;
+        Ok(UpgradePreview { old: Some(old), new, diagnostics, edited_files: edited.new.files })
+    }
+}
+
+impl UpgradePreview {
+    /// What changes on the servers.
+    pub fn diff(&self) -> Diff<'_> {
+        self.old.as_ref().map(|old| diff(old.as_diff_side(), self.new.as_diff_side())).unwrap_or_default()
+    }
+}

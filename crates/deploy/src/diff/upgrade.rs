@@ -1,0 +1,281 @@
+//! Changes that come with another engine or version: defaults, ACL categories, and compatibility of data files.
+
+use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
+use cachewright_live::NodeState;
+use cachewright_model::{AnyNode, User, users};
+use cachewright_servers::catalog::{
+    Engine, MinorVersion, Target, Version, VersionCommands, acl, directive, minor, supported_minors,
+};
+use cachewright_servers::value::{Defaults, Value};
+
+use crate::change::hazards::hazard;
+use crate::change::users::abbreviated_list;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+
+/// The change to another engine or version.
+pub(super) fn version_change(
+    old_node: &AnyNode<'_>,
+    new_node: &AnyNode<'_>,
+    state: &NodeState,
+) -> Option<Change> {
+    let (old, new) = (old_node.target(), new_node.target());
+    if (old.engine, old.versions) == (new.engine, new.versions) {
+        return None;
+    }
+    let to_value = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
+    let span = match new_node {
+        AnyNode::Server(deployment, _) => deployment.version_span,
+        AnyNode::Sentinel(set, _) => set.version_span,
+        AnyNode::Memcached(deployment, _) => deployment.version_span,
+    };
+    let change = Change::new(Subject::Version, ChangeClass::Changed, to_value(new), to_value(old))
+        .action(Action::Restart)
+        .with_span(Some(span));
+    let facts = |target: &Target| minor(target, target.versions.first);
+    let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
+    if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {
+        return Some(change);
+    }
+    let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
+    if persists(state) && !after.can_load_data_from(before) {
+        let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
+            "starts empty (with `appendonly yes`) or not at all"
+        } else {
+            "does not start"
+        };
+        return Some(change.action(Action::risky_restart(Risk::DataLoss, &format!(
+            "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
+             migration tool"
+        ))));
+    }
+    let rollback = if before.can_load_data_from(after) {
+        format!(
+            "{old_name} can load what {new_name} writes, but not if there are types of data that it lacks"
+        )
+    } else {
+        format!("{old_name} cannot load what {new_name} writes (only {} can)", compatible_versions(after))
+    };
+    let files = persists(state)
+        .then(|| format!("copy each data folder before the first start, to be able to go back: {rollback}"));
+    let has_replicas = matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas());
+    let order = "restart replicas first: an old one may not be able to follow a new primary";
+    let notes: Vec<String> = files.into_iter().chain(has_replicas.then(|| order.to_owned())).collect();
+    Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
+}
+
+/// Whether the server has data files.
+fn persists(state: &NodeState) -> bool {
+    let NodeState::Server(server) = state else { return false };
+    let Ok(settings) = &server.settings else { return true };
+    settings.get("appendonly") == Some(b"yes") || settings.get("save").is_none_or(|save| !save.is_empty())
+}
+
+/// Whether append-only files are in a directory, where older versions do not look for them.
+fn has_appendonlydir(target: &Target) -> bool {
+    directive(target, "appenddirname").is_some_and(|found| found.at(target.versions.first).is_some())
+}
+
+/// The versions that load the data files of a minor: `redis 8.10 and later`.
+fn compatible_versions(writer: &MinorVersion) -> String {
+    let version_range = |engine: Engine| {
+        let minors = supported_minors(engine);
+        let first = minors.iter().position(|minor| minor.can_load_data_from(writer))?;
+        let last = minors.iter().rposition(|minor| minor.can_load_data_from(writer))?;
+        let first = &minors[first].range;
+        Some(match minors.get(last + 1) {
+            None => format!("{engine} {first} and later"),
+            Some(_) => format!("{engine} {first} to {}", minors[last].range),
+        })
+    };
+    let readers: Vec<String> =
+        [Engine::Redis, Engine::Valkey].into_iter().filter_map(version_range).collect();
+    readers.join(", ")
+}
+
+fn engine_and_version(target: &Target) -> String {
+    format!("{} {}", target.engine, target.versions)
+}
+
+/// Whether a setting changes only because its default does.
+pub(super) fn is_default_change(change: &Change) -> bool {
+    change.class == ChangeClass::NotInSpec && matches!(change.subject, Subject::Setting(_))
+}
+
+/// Reports a changed default, and suggests the setting that keeps the old value.
+pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
+    let name = change.subject.name().unwrap_or_default().to_owned();
+    let line = keep_default(&name, old_node.target(), new_node.target());
+    // Do not suggest the old value if changing back to it is risky.
+    let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
+    let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
+    Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
+}
+
+/// The line for `config` that sets the old default. `None` for derived defaults, and for settings that
+/// some patch releases lack.
+fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
+    let value = |target: &Target| {
+        let directive = directive(target, name)?;
+        directive.at(target.versions.first)?;
+        Defaults::for_versions(*target, target.versions).get(directive)
+    };
+    let old = value(old).filter(|old| value(new).is_some_and(|new| *old != new))?;
+    let decode =
+        |args: &Vec<Vec<u8>>| args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+    let value = match old {
+        Value::Bool(on) => Literal::Bool(*on),
+        Value::Integer(number) => Literal::Integer(*number),
+        _ => Literal::Lines(old.to_lines().iter().map(decode).collect()),
+    };
+    Some(Suggestion::set(name, value))
+}
+
+/// The users whose rules stay the same.
+fn unchanged_users<'m>(old_node: &AnyNode<'m>, new_node: &AnyNode<'m>) -> impl Iterator<Item = &'m User> {
+    let same = |user: &User, other: &User| user.name.value == other.name.value && same_rules(user, other);
+    let old = declared_users(old_node);
+    declared_users(new_node).iter().filter(move |user| old.iter().any(|old| same(old, user)))
+}
+
+/// Whether a change is about a user with the same rules.
+pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> bool {
+    matches!(&change.subject, Subject::User(name) if unchanged_users(old_node, new_node).any(|user| user.name.value == *name))
+}
+
+/// Describes a change of channel permissions that is caused by a different version default.
+pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
+    let supports_channel_rules = new_node.target().versions.first >= Version::new(6, 2, 0);
+    let had_all_channels =
+        matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
+    let rule = if had_all_channels { "allchannels" } else { "resetchannels" };
+    let action =
+        supports_channel_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
+    Change { class: ChangeClass::Changed, action, note: None, ..change }
+}
+
+/// Commands that users gain or lose: with other rules, another order of them, or the categories of another version.
+pub(super) fn permission_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
+    let (old, new) = (old_node.target(), new_node.target());
+    let previous =
+        |user: &User| declared_users(old_node).iter().find(|old| old.name.value == user.name.value);
+    declared_users(new_node)
+        .iter()
+        .filter_map(|user| Some((previous(user)?, user)))
+        .filter(|(old_user, user)| old != new || !same_rules(old_user, user))
+        .flat_map(|(old_user, user)| compare_permissions(old_user, user, old, new))
+        .collect()
+}
+
+fn same_rules(a: &User, b: &User) -> bool {
+    a.rules.iter().map(|rule| &rule.value).eq(b.rules.iter().map(|rule| &rule.value))
+}
+
+fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
+    match *node {
+        AnyNode::Server(deployment, _) => &deployment.users,
+        AnyNode::Sentinel(set, _) => &set.users,
+        AnyNode::Memcached(..) => &[],
+    }
+}
+
+fn compare_permissions(
+    old_user: &User,
+    user: &User,
+    old: &Target,
+    new: &Target,
+) -> impl Iterator<Item = Change> {
+    let permissions_on = |user: &User, target: &Target| {
+        users::evaluate_rules(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
+    };
+    let (before, after) = (permissions_on(old_user, old), permissions_on(user, new));
+    let old_commands = VersionCommands::for_version(old.catalog, old.versions.last);
+    let (mut gained, mut lost) = (Vec::new(), Vec::new());
+    for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
+        let (name, sub) =
+            command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
+        let old_subcommand = if old_commands.has_subcommands { sub } else { None };
+        let existed = acl::command(old, name, old_subcommand)
+            .is_some_and(|command| command.at(old.versions.last).is_some());
+        // A command with subcommands is skipped, because each subcommand is compared separately.
+        let has_subcommands = acl::subcommands(new, command.name, new.versions.last).next().is_some();
+        // Before 7.0, `+config` allows all subcommands: only those that the user had may be suggested.
+        let old_subcommands: Vec<_> =
+            acl::subcommands(old, command.name, old.versions.last).map(|command| command.name).collect();
+        let is_lost = |full: &&str| {
+            let sub = full.split('|').nth(1);
+            sub != Some("help") && before.allows(name, sub) && !after.allows(name, sub)
+        };
+        if !has_subcommands && !old_subcommands.is_empty() && !after.allows(name, None) {
+            lost.extend(old_subcommands.into_iter().filter(is_lost).map(str::to_owned));
+            continue;
+        }
+        match (before.allows(name, sub), after.allows(name, sub)) {
+            _ if !existed || has_subcommands || sub == Some("help") => {}
+            (true, false) => lost.push(command.name.to_owned()),
+            (false, true) => gained.push(command.name.to_owned()),
+            _ => {}
+        }
+    }
+    let change = |verb: &str, names: &[String]| {
+        let subject = Subject::User(user.name.value.clone());
+        let text = ComparedValue::Text(format!("{verb} {}", abbreviated_list(names)));
+        let change = Change::new(subject, ChangeClass::Changed, text, ComparedValue::Unknown)
+            .with_span(Some(user.name.span));
+        (!names.is_empty()).then_some(change)
+    };
+    let keep = Action::Manual(format!("to prevent this, add `+{}` to its rules", lost.join(" +")));
+    let lost = change("loses", &lost)
+        .map(|change| Change { action: same_rules(old_user, user).then_some(keep), ..change });
+    lost.into_iter().chain(change("gains", &gained))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use cachewright_lint::example::compile_example;
+
+    use super::*;
+    use crate::diff::{DiffSide, diff};
+
+    fn spec(minor: &(Engine, &MinorVersion), config: &str) -> String {
+        let (engine, version) = (minor.0, minor.1.range);
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
+             topology = \"standalone\"\nhosts = [\"a\"]\n[{engine}.s.config]\n{config}"
+        )
+    }
+
+    /// The lines that keep the old defaults.
+    fn keep_default(old: &str, new: &str) -> String {
+        let models = [old, new].map(|text| {
+            let compiled = compile_example(text, &[]);
+            compiled.checked_model().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.diagnostics))
+        });
+        let [old, new] = models.each_ref().map(|model| DiffSide { model, files: &[] });
+        let mut lines = String::new();
+        for change in diff(old, new).nodes.into_iter().flat_map(|node| node.changes) {
+            if let Some(Action::Edit(help, _)) = change.action
+                && let Some(Suggestion::Set { name, value }) = help.suggestion
+            {
+                writeln!(lines, "{name} = {}", value.to_toml()).unwrap();
+            }
+        }
+        lines
+    }
+
+    #[test]
+    fn old_defaults_can_be_kept() {
+        let all: Vec<(Engine, &MinorVersion)> = [Engine::Redis, Engine::Valkey]
+            .into_iter()
+            .flat_map(|engine| supported_minors(engine).iter().map(move |minor| (engine, minor)))
+            .collect();
+        // Adjacent versions in both directions, including the last Redis and the first Valkey.
+        for pair in all.windows(2) {
+            for (old, new) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
+                let lines = keep_default(&spec(old, ""), &spec(new, ""));
+                assert_eq!(keep_default(&spec(old, ""), &spec(new, &lines)), "", "{lines}");
+            }
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! The steps of `drift`: query the servers, compare them with the spec, and apply the baseline.
+
+pub mod baseline;
+pub mod report;
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_live::{ConnectionDetails, FleetAccess};
+use cachewright_model::spec::{Date, Platform};
+use cachewright_model::{AnyNode, Checked, Deployment, Model};
+use cachewright_scan::Stack;
+use cachewright_scan::existing::managed;
+use cachewright_scan::files::ConfinedReader;
+
+use crate::change;
+use crate::change::managed::OldSide;
+use crate::change::{Change, DriftContext, HostFileReader, NodeReport};
+use crate::drift::baseline::Baseline;
+use crate::plan::{self, Step};
+
+#[derive(Clone, Copy)]
+pub struct DriftOptions<'a> {
+    /// Holds copies of the hosts' files, as `HOST/PATH`.
+    pub host_files_dir: Option<&'a Path>,
+    pub baseline: Option<&'a Baseline>,
+    pub today: Date,
+    /// What the APIs of managed services report. They are then not asked at their endpoints.
+    pub services: &'a [ServiceReport],
+}
+
+/// The caches of one platform, or why they could not be read.
+pub struct ServiceReport {
+    pub platform: Platform,
+    pub caches: Result<Stack, String>,
+}
+
+pub struct Drift<'m> {
+    pub nodes: Vec<NodeReport<'m>>,
+    /// In the same order as `nodes`.
+    pub connection_details: Vec<ConnectionDetails>,
+    pub version_warnings: Vec<Diagnostic>,
+    /// Their spans point into the baseline, not the spec.
+    pub baseline_warnings: Vec<Diagnostic>,
+    /// What `apply` would do about the differences.
+    pub steps: Vec<Step>,
+}
+
+/// Queries the selected nodes and compares them with the model. Calls `on_done` as each node finishes.
+pub fn detect<'m>(
+    model: &'m Checked<Model>,
+    selected: &[AnyNode<'m>],
+    access: &FleetAccess<'_>,
+    DriftOptions { host_files_dir: copies_dir, baseline, today, services }: DriftOptions<'_>,
+    on_done: impl Fn(),
+) -> Drift<'m> {
+    let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());
+    let (reported, queried): (Vec<_>, Vec<_>) = selected.iter().partition(|node| service(node).is_some());
+    let states = cachewright_live::observe(model, &queried, access, on_done);
+    let reader = copies_dir.and_then(|dir| dir.canonicalize().ok()).map(|dir| ConfinedReader::for_dir(&dir));
+    let read_copy = |host: &str, path: &str| {
+        reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
+    };
+    let copies = copies_dir.is_some().then_some(&read_copy as HostFileReader<'_>);
+    let context =
+        DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
+    let mut nodes = change::compare(model, &states, &context);
+    let steps = plan::for_drift(model, &states, &nodes);
+    nodes.extend(reported.into_iter().filter_map(|node: AnyNode<'m>| {
+        let AnyNode::Server(deployment, _) = node else { return None };
+        Some(NodeReport {
+            node,
+            outcome: compare_reported(deployment, service(&node)?).map_err(cachewright_live::Error::Service),
+            accepted: Vec::new(),
+        })
+    }));
+    Drift {
+        steps,
+        baseline_warnings: baseline
+            .map(|baseline| baseline.apply(model, &mut nodes, today))
+            .unwrap_or_default(),
+        version_warnings: change::version_warnings(model, today, &states),
+        connection_details: nodes
+            .iter()
+            .map(|report| ConnectionDetails::new(model, &report.node, access))
+            .collect(),
+        nodes,
+    }
+}
+
+fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, String> {
+    let stack = report.caches.as_ref().map_err(Clone::clone)?;
+    let subscription = |deployment: &Deployment| Some(deployment.spec.managed.as_ref()?.subscription?.value);
+    let named = stack
+        .caches
+        .iter()
+        .filter(|cache| cache.is_server && cache.name.eq_ignore_ascii_case(&deployment.name));
+    let lower = |cache| {
+        let mut diagnostics = Diagnostics::default();
+        let found = managed::lower(cache, &stack.sources, &mut diagnostics)
+            .and_then(|mut model| model.deployments.pop());
+        match (found, diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint())) {
+            (Some(found), None) => Ok((cache, found)),
+            (_, error) => Err(format!(
+                "cannot interpret what the service reports: {}",
+                error.map_or("", |error| &error.title)
+            )),
+        }
+    };
+    let mut found = named.map(lower).collect::<Result<Vec<_>, String>>()?;
+    found.retain(|(_, other)| {
+        subscription(deployment).is_none_or(|id| subscription(other).is_none_or(|other| other == id))
+    });
+    match found.as_slice() {
+        [(cache, reported)] => Ok(change::managed::compare(
+            reported,
+            deployment,
+            OldSide::Reported(&|name| cache.is_unknown(name)),
+        )),
+        [] => Err(format!(
+            "{} reports no cache of this name that cachewright can read",
+            report.platform.title()
+        )),
+        _ => Err("several caches have this name; on Redis Cloud, set `managed.subscription`".to_owned()),
+    }
+}

@@ -1,0 +1,109 @@
+//! Reports of `drift`: how running servers differ from the spec. One file per format.
+
+mod diagnostics;
+mod fix;
+mod human;
+mod json;
+pub(crate) mod prometheus;
+pub(crate) mod rows;
+#[cfg(test)]
+mod tests;
+
+use cachewright_diagnostic::output::ci::CiFormat;
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
+use cachewright_diagnostic::{Diagnostic, Sources};
+use cachewright_live::ConnectionDetails;
+use cachewright_model::Model;
+
+use crate::change::{Change, ChangeClass, ComparedValue, DriftSource, DriftTotals, NodeReport, Subject};
+use crate::plan::Step;
+
+#[derive(Debug, Clone, Copy)]
+pub struct DriftReport<'a> {
+    pub model: &'a Model,
+    pub sources: &'a Sources,
+    /// The outcome for each node.
+    pub nodes: &'a [NodeReport<'a>],
+    /// How each node was reached, in the same order.
+    pub connections: &'a [ConnectionDetails],
+    /// Warnings about the running versions, which do not count as drift.
+    pub version_warnings: &'a [Diagnostic],
+    pub baseline: Option<AppliedBaseline<'a>>,
+    pub steps: &'a [Step],
+    /// Whether expected changes count as drift.
+    pub deny_expected: bool,
+    /// When the servers were queried, as a Unix timestamp.
+    pub queried_at: u64,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct AppliedBaseline<'a> {
+    /// The name of its file.
+    pub name: &'a str,
+    pub sources: &'a Sources,
+    /// Problems with its entries.
+    pub diagnostics: &'a [Diagnostic],
+}
+
+pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
+    match format {
+        LiveFormat::Human => human::render(report, options),
+        LiveFormat::Json => json::render(report),
+        LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit),
+        LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::totals_line(report),
+        LiveFormat::Prometheus => prometheus::render(report),
+    }
+}
+
+/// Lists only what could not be checked; empty if everything could.
+pub fn render_unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
+    human::unchecked_only(report, options)
+}
+
+impl DriftReport<'_> {
+    /// The deployment of each node.
+    fn deployment_names(&self) -> impl Iterator<Item = String> {
+        self.nodes.iter().map(|node| node.node.group_dir())
+    }
+
+    fn totals(&self) -> DriftTotals {
+        DriftTotals::new(self.nodes, self.deny_expected)
+    }
+}
+
+/// The wanted value, marked if it is a default.
+fn format_wanted_value(difference: &Change) -> String {
+    let is_setting = matches!(difference.subject, Subject::Setting(_));
+    match &difference.wanted {
+        value @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
+            format!("{value} (default)")
+        }
+        value => value.to_string(),
+    }
+}
+
+/// The server's value, with "(at the next start)" appended if it only takes effect after a restart.
+fn format_live_value(difference: &Change) -> String {
+    let after_restart = difference.class == ChangeClass::AtRestart
+        || (difference.class == ChangeClass::Expected
+            && difference.drift_source == Some(DriftSource::Pending));
+    if after_restart {
+        format!("{} (at the next start)", difference.live)
+    } else {
+        difference.live.to_string()
+    }
+}
+
+/// A line for each warning about the baseline or a server version.
+pub fn warnings(report: &DriftReport<'_>) -> String {
+    let baseline = report.baseline.iter().flat_map(|baseline| {
+        baseline.diagnostics.iter().filter_map(|diagnostic| {
+            let location = baseline.sources.locate(diagnostic.span()?);
+            Some(format!("warning: {}:{}: {}\n", location.file, location.start.line, diagnostic.title))
+        })
+    });
+    baseline
+        .chain(report.version_warnings.iter().map(|diagnostic| format!("warning: {}\n", diagnostic.title)))
+        .collect()
+}

@@ -1,0 +1,32 @@
+//! Compiles a spec for the fleet that `up` runs on this machine.
+
+use cachewright_diagnostic::Diagnostics;
+use cachewright_lint::{Compiled, compile_layers};
+use cachewright_model::spec::{Date, Layers};
+use cachewright_model::{Model, spec};
+use cachewright_scan::input::Input;
+
+use crate::local::{Binaries, LocalFleet, VersionNote};
+
+pub struct LocalSpec {
+    pub compiled: Compiled,
+    /// The groups that run another version than they declare.
+    pub notes: Vec<VersionNote>,
+}
+
+/// `model` is what `input` compiles to. Fails if a kind of server is not installed.
+pub fn compile(input: &Input, model: &Model, fleet: &LocalFleet, today: Date) -> Result<LocalSpec, String> {
+    let binaries = Binaries::find();
+    let notes = binaries.differences(model);
+    let missing = notes.iter().filter(|note| note.found.is_none());
+    let missing: Vec<String> =
+        missing.map(|note| format!("`{}` needs {}: {}", note.group, note.wanted, note.advice())).collect();
+    if !missing.is_empty() {
+        return Err(missing.join("\nerror: "));
+    }
+    fleet.check_addresses(model)?;
+    let mut diagnostics = Diagnostics::default();
+    let mut layers: Layers = spec::load(input.name(), &input.reader, &mut diagnostics);
+    fleet.rewrite(&mut layers.root, model, &binaries)?;
+    Ok(LocalSpec { compiled: compile_layers(layers, diagnostics, Some(&input.reader), today, |_| ()), notes })
+}

@@ -1,0 +1,61 @@
+//! Throw-away secrets and certificates. Each is created once, and kept until `down`.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use cachewright_render::sha256_hex;
+use cachewright_scan::files::write_atomic;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+
+use super::LocalFleet;
+
+/// The name in the certificate that all servers share.
+pub(super) const SERVER_NAME: &str = "localhost";
+pub(super) const CA_FILE: &str = "tls/ca.pem";
+pub(super) const CERT_FILE: &str = "tls/server.pem";
+pub(super) const KEY_FILE: &str = "tls/server.key";
+const PASSWORD_DIGITS: usize = 32;
+
+pub(super) fn create_dir(dir: &Path) -> Result<(), String> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(dir)
+        .map_err(|error| format!("cannot create {}: {error}", dir.display()))
+}
+
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    create_dir(path.parent().unwrap_or(path))?;
+    write_atomic(path, text.as_bytes(), 0o600)
+}
+
+impl LocalFleet {
+    pub(super) fn create_secret(path: &Path) -> Result<(), String> {
+        let mut random = [0; PASSWORD_DIGITS];
+        cachewright_live::crypto_provider()
+            .secure_random
+            .fill(&mut random)
+            .map_err(|_| "cannot get random bytes")?;
+        if path.exists() { Ok(()) } else { write(path, &sha256_hex(&random)[..PASSWORD_DIGITS]) }
+    }
+
+    pub(super) fn create_certificates(&self) -> Result<(), String> {
+        if self.path(CERT_FILE).exists() {
+            return Ok(());
+        }
+        let generate = || {
+            let mut authority = CertificateParams::default();
+            authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+            authority.distinguished_name.push(DnType::CommonName, "cachewright up");
+            let (authority, key) =
+                (CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?, KeyPair::generate()?);
+            let certificate =
+                CertificateParams::new([SERVER_NAME.to_owned()])?.signed_by(&key, &authority)?;
+            Ok([(CA_FILE, authority.pem()), (KEY_FILE, key.serialize_pem()), (CERT_FILE, certificate.pem())])
+        };
+        let files =
+            generate().map_err(|error: rcgen::Error| format!("cannot create certificates: {error}"))?;
+        files.iter().try_for_each(|(name, text)| write(&self.path(name), text))
+    }
+}

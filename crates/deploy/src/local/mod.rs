@@ -1,0 +1,105 @@
+//! A spec's whole fleet on this machine, for `up`, `down` and `--local`. Everything that it has is in one directory.
+
+mod binaries;
+pub mod compile;
+mod credentials;
+pub mod report;
+mod rewrite;
+
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+
+use cachewright_render::{Artifact, PYTHON_DIR};
+use cachewright_scan::files::write_atomic;
+
+pub(crate) use self::binaries::{Binaries, VersionNote};
+use crate::apply::Error;
+use crate::apply::host::process::ProcessHost;
+use crate::apply::host::{Host, HostError};
+
+const DIR_VARIABLE: &str = "CACHEWRIGHT_LOCAL_DIR";
+
+pub struct LocalFleet {
+    pub dir: PathBuf,
+}
+
+impl LocalFleet {
+    /// The fleet of the spec with this name, whether it exists or not.
+    pub fn new(spec: &str) -> Result<Self, String> {
+        let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+        let state = || variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+        let parent = variable(DIR_VARIABLE).or_else(|| Some(state()?.join("cachewright")));
+        let dir = parent.and_then(|parent| std::path::absolute(parent.join(spec)).ok());
+        match dir.filter(|dir| dir.to_str().is_some_and(cachewright_model::spec::is_plain_path)) {
+            Some(dir) => Ok(LocalFleet { dir }),
+            None => Err(format!(
+                "set {DIR_VARIABLE} to a directory for local servers, with only letters, digits and `-_.+@:/` in its path"
+            )),
+        }
+    }
+
+    pub fn exists(&self) -> bool {
+        self.path("lock").exists()
+    }
+
+    /// Has a file for each secret.
+    pub fn secrets_dir(&self) -> PathBuf {
+        self.path("secrets")
+    }
+
+    /// Has the Python client of each user with keyspaces.
+    pub(crate) fn python_dir(&self) -> PathBuf {
+        self.path(PYTHON_DIR)
+    }
+
+    /// Replaces the Python clients.
+    pub fn write_clients(&self, files: &[Artifact]) -> Result<(), String> {
+        // It may not exist yet.
+        let _ = fs::remove_dir_all(self.python_dir());
+        for file in files {
+            let path = self.path(&file.path);
+            credentials::create_dir(path.parent().unwrap_or(&self.dir))?;
+            write_atomic(&path, &file.bytes, file.mode)?;
+        }
+        Ok(())
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
+    }
+
+    /// Creates the fleet's directory if necessary. Other runs are refused until the result is dropped.
+    pub fn lock(&self) -> Result<File, Error> {
+        let open = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&self.dir)
+            .and_then(|()| File::create(self.path("lock")));
+        let file = open.map_err(|error| Error::unreachable(&self.dir.to_string_lossy(), &error.into()))?;
+        file.try_lock().map_err(|_| Error::Locked("a process on this machine".to_owned()))?;
+        Ok(file)
+    }
+
+    pub fn host(&self, address: &str) -> Box<dyn Host> {
+        Box::new(ProcessHost { dir: self.path("units").join(address) })
+    }
+
+    /// Kills all servers, deletes everything, and returns how many were running.
+    pub fn destroy(&self) -> Result<usize, HostError> {
+        let hosts = fs::read_dir(self.path("units"))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| ProcessHost { dir: entry.path() });
+        let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
+        for name in ["clients", "units", "files", "data", "secrets", "tls"] {
+            fs::remove_dir_all(self.path(name))
+                .or_else(|error| if self.path(name).exists() { Err(error) } else { Ok(()) })?;
+        }
+        fs::remove_file(self.path("lock"))?;
+        // It stays if the user has put something else there.
+        let _ = fs::remove_dir(&self.dir);
+        Ok(count)
+    }
+}

@@ -1,0 +1,314 @@
+//! Rewrites a spec so that it runs on this machine, and touches nothing outside the fleet's directory.
+
+use std::io::ErrorKind;
+use std::net::TcpListener;
+use std::path::PathBuf;
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::Platform;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::{AnyNode, Model, Topology, is_loopback};
+use cachewright_render::{NodeLayout, sha256_hex};
+use cachewright_servers::catalog::VersionRange;
+use cachewright_servers::value::parse_size;
+
+use super::LocalFleet;
+use super::binaries::Binaries;
+use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
+
+/// Settings that name an address, a file, a program or a processor of the real host, or that need root.
+const HOST_SETTINGS: [&str; 28] = [
+    "aclfile",
+    "auth-file",
+    "bind",
+    "bind-source-addr",
+    "cluster-config-file",
+    "daemon",
+    "daemonize",
+    "dir",
+    "enable-largepages",
+    "enable-sasl",
+    "include",
+    "listen",
+    "loadmodule",
+    "lock-memory",
+    "logfile",
+    "memory-file",
+    "napi-ids",
+    "oom-score-adj",
+    "pidfile",
+    "replicaof",
+    "slaveof",
+    "supervised",
+    "tls-ca-cert-dir",
+    "tls-dh-params-file",
+    "unix-socket",
+    "unixsocket",
+    "unixsocketgroup",
+    "user",
+];
+/// Parts of the names of more such settings.
+const HOST_SETTING_PARTS: [&str; 8] =
+    ["announce-", "cpulist", "-script", "syslog-", "ext-", "rdma-", "proxy-", "-file-pass"];
+const MEGABYTE: u64 = 1 << 20;
+/// Memory limits up to this are kept.
+const SMALL_LIMIT: u64 = 32 * MEGABYTE;
+/// What exceeds it is divided by this, so that an edit of the limit still changes it.
+const LIMIT_DIVISOR: u64 = 128;
+
+struct Rewriter<'a> {
+    fleet: &'a LocalFleet,
+    /// The files that the rewritten spec refers to.
+    secrets: Vec<PathBuf>,
+    has_tls: bool,
+}
+
+fn table_mut<'t>(table: &'t mut RawTable, key: &str) -> Option<&'t mut RawTable> {
+    match &mut table.entries.get_mut(key)?.value.value {
+        RawValue::Table(inner) => Some(inner),
+        _ => None,
+    }
+}
+
+/// Creates it if necessary.
+fn subtable<'t>(parent: &'t mut RawTable, key: &str, span: Span) -> Option<&'t mut RawTable> {
+    if parent.get(key).is_none() {
+        parent.set(key, table([], span), span);
+    }
+    table_mut(parent, key)
+}
+
+fn table<const N: usize>(entries: [(&str, RawValue); N], span: Span) -> RawValue {
+    let mut table = RawTable::default();
+    for (key, value) in entries {
+        table.set(key, value, span);
+    }
+    RawValue::Table(table)
+}
+
+fn text(value: impl std::fmt::Display) -> RawValue {
+    RawValue::Text(value.to_string())
+}
+
+fn small(bytes: u64) -> u64 {
+    bytes.min(SMALL_LIMIT) + bytes.saturating_sub(SMALL_LIMIT) / LIMIT_DIVISOR
+}
+
+fn group_table<'t>(root: &'t mut RawTable, node: &AnyNode<'_>) -> Option<&'t mut RawTable> {
+    let section =
+        if matches!(node, AnyNode::Sentinel(..)) { "sentinels" } else { node.target().engine.name() };
+    table_mut(table_mut(root, section)?, node.group_name())
+}
+
+/// Declares the nodes of containers and managed services as hosts.
+fn move_to_hosts(root: &mut RawTable, model: &Model) {
+    let nodes: Vec<_> = AnyNode::all(model).filter(|node| node.platform() != Platform::Hosts).collect();
+    for nodes in nodes.chunk_by(|a, b| a.group_name() == b.group_name()) {
+        let (first, span) = (&nodes[0], nodes[0].group_name().span);
+        let list = |nodes: &[AnyNode<'_>]| {
+            RawValue::List(nodes.iter().map(|node| RawNode { value: text(node.id()), span }).collect())
+        };
+        for node in nodes {
+            subtable(root, "hosts", span).map(|hosts| subtable(hosts, &node.id().0, span));
+        }
+        let Some(group) = group_table(root, first) else { continue };
+        group
+            .entries
+            .retain(|key, _| !["hosts", "initial-primary", "pins", "survives"].contains(&key.as_str()));
+        group.set("platform", text(Platform::Hosts.name()), span);
+        let AnyNode::Server(deployment, _) = first else {
+            group.set("hosts", list(nodes), span);
+            continue;
+        };
+        if matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. }) {
+            group.set("initial-primary", text(first.id()), span);
+            group.set("replicas", list(&nodes[1..]), span);
+        } else {
+            group.set("hosts", list(nodes), span);
+        }
+        for member in deployment.cluster_members() {
+            let (node, number) = (member.node, |number: u16| RawValue::Integer(number.into()));
+            let pin = [
+                ("host", text(&node.id)),
+                ("port", number(node.port)),
+                ("shard", number(member.shard.id.0)),
+                ("role", text(member.role.name())),
+            ];
+            if let Some(pins) = subtable(group, "pins", span) {
+                pins.set(&node.id.0, table(pin, span), span);
+            }
+        }
+        if deployment.managed.is_some() {
+            group.set("version", text(deployment.target.versions), span);
+            let password = table([("env", text("LOCAL_REPLICA_PASSWORD"))], span);
+            group.set(
+                "replication",
+                table([("user", text("local-replica")), ("password", password)], span),
+                span,
+            );
+        }
+    }
+}
+
+impl LocalFleet {
+    /// Rewrites the merged layers of `model`, and creates the secrets and certificates that they then refer to.
+    pub fn rewrite(&self, root: &mut RawTable, model: &Model, binaries: &Binaries) -> Result<(), String> {
+        let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false };
+        move_to_hosts(root, model);
+        for host in &model.hosts {
+            if let Some(entry) = table_mut(root, "hosts").and_then(|hosts| table_mut(hosts, &host.name)) {
+                entry.set("address", text(self.address(&host.address)), host.address.span);
+            }
+        }
+        for node in AnyNode::all(model) {
+            if let Some(group) = group_table(root, &node) {
+                rewriter.group(group, &node, binaries);
+                let of_managed = node.platform().is_managed().then(|| "/data".to_owned());
+                if let Some(dir) = of_managed.or(NodeLayout::new(model, &node).data_dir) {
+                    let (address, span) = (self.address(&model.host(node.host()).address), node.node().span);
+                    let own =
+                        subtable(group, "nodes", span).and_then(|nodes| subtable(nodes, &node.id().0, span));
+                    let dir = format!("data/{address}{dir}");
+                    if let Some(own) = own {
+                        own.set("data-dir", rewriter.path(&dir), span);
+                    }
+                    create_dir(&self.path(&dir))?;
+                }
+            }
+        }
+        rewriter.visit(root, false);
+        rewriter.secrets.iter().try_for_each(|path| LocalFleet::create_secret(path))?;
+        if rewriter.has_tls { self.create_certificates() } else { Ok(()) }
+    }
+
+    /// macOS has only 127.0.0.1 unless told otherwise.
+    pub(crate) fn check_addresses(&self, model: &Model) -> Result<(), String> {
+        let is_missing = |address: &String| {
+            TcpListener::bind((address.as_str(), 0))
+                .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+        };
+        let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
+        let commands: String = addresses
+            .filter(is_missing)
+            .flat_map(|address| ["\n  sudo ifconfig lo0 alias ".to_owned(), address])
+            .collect();
+        if commands.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "this machine lacks the loopback addresses for the hosts. On macOS, add them until the next boot:{commands}"
+        ))
+    }
+
+    /// Each machine gets a loopback address of its own, so that ports need not change. It does not depend on the other
+    /// hosts, and differs between fleets.
+    fn address(&self, real: &str) -> String {
+        let hash = sha256_hex(format!("{} {real}", self.dir.display()).as_bytes());
+        let byte =
+            |index: usize| u8::from_str_radix(&hash[2 * index..][..2], 16).unwrap_or_default().clamp(1, 254);
+        if is_loopback(real) { real.to_owned() } else { format!("127.{}.{}.{}", byte(0), byte(1), byte(2)) }
+    }
+}
+
+impl Rewriter<'_> {
+    fn path(&self, name: &str) -> RawValue {
+        text(self.fleet.path(name).display())
+    }
+
+    fn group(&mut self, group: &mut RawTable, node: &AnyNode<'_>, binaries: &Binaries) {
+        let (dir, span, wanted) = (node.group_dir(), node.group_name().span, node.target().release());
+        let Some((found, program)) = binaries.best(wanted) else { return };
+        if !wanted.versions.contains(found.versions.first) {
+            group.set("version", text(VersionRange::exactly(found.versions.first)), span);
+        }
+        let (user, gid) = (rustix::process::getuid().as_raw(), rustix::process::getgid().as_raw());
+        group.set(
+            "service",
+            table([("user", text(user)), ("group", text(gid)), ("program", text(program.display()))], span),
+            span,
+        );
+        group.set("install-dir", self.path(&format!("files/{dir}")), span);
+        if let Some(tls) = table_mut(group, "tls") {
+            self.has_tls = true;
+            tls.entries.retain(|key, _| !["key-file-password", "ca-cert-dir"].contains(&key.as_str()));
+            tls.set("server-name", text(SERVER_NAME), span);
+            for (key, name) in [("cert-file", CERT_FILE), ("key-file", KEY_FILE), ("ca-cert-file", CA_FILE)] {
+                tls.set(key, self.path(name), span);
+            }
+        }
+        if let AnyNode::Server(deployment, _) = node
+            && deployment.admin().is_none()
+            && let Some(users) = table_mut(group, "users")
+        {
+            let password = table([("env", text("LOCAL_ADMIN_PASSWORD"))], span);
+            users.set(
+                "local-admin",
+                table([("passwords", password), ("rules", text("~* +@all"))], span),
+                span,
+            );
+        }
+    }
+
+    /// Replaces all secrets, and adapts all tables of settings.
+    fn visit(&mut self, table: &mut RawTable, has_settings: bool) {
+        let reference = ["env", "file"].into_iter().find_map(|key| match table.get(key)? {
+            RawNode { value: RawValue::Text(name), span } => {
+                Some((name.trim_start_matches('/').replace(['/', ' '], "-"), *span))
+            }
+            _ => None,
+        });
+        if let Some((name, span)) = reference
+            .filter(|_| table.entries.keys().all(|key| ["env", "file", "hashed"].contains(&key.as_str())))
+        {
+            let path = self.fleet.secrets_dir().join(name);
+            table.entries.remove("hashed");
+            if table.get("file").is_some() {
+                table.set("file", text(path.display()), span);
+            }
+            return self.secrets.push(path);
+        }
+        if has_settings {
+            self.settings(table);
+        }
+        for (key, entry) in &mut table.entries {
+            let nodes = match &mut entry.value.value {
+                RawValue::List(items) => items.as_mut_slice(),
+                _ => std::slice::from_mut(&mut entry.value),
+            };
+            for node in nodes {
+                if let RawValue::Table(inner) = &mut node.value {
+                    self.visit(inner, ["config", "sentinel"].contains(&key.as_str()));
+                }
+            }
+        }
+    }
+
+    fn settings(&mut self, settings: &mut RawTable) {
+        let normalized = |key: &str| key.to_ascii_lowercase().replace('_', "-");
+        settings.entries.retain(|key, _| {
+            let name = normalized(key);
+            !HOST_SETTINGS.contains(&name.as_str())
+                && !HOST_SETTING_PARTS.iter().any(|part| name.contains(part))
+        });
+        for (key, entry) in &mut settings.entries {
+            let value = &mut entry.value.value;
+            let number = match &*value {
+                RawValue::Integer(number) => u64::try_from(*number).ok(),
+                RawValue::Text(size) => parse_size(size).ok(),
+                _ => None,
+            };
+            let file = match (normalized(key).as_str(), number) {
+                ("maxmemory", Some(bytes)) => Err(small(bytes).next_multiple_of(1024).to_string()),
+                ("memory-limit", Some(megabytes)) => {
+                    Err((small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE).to_string())
+                }
+                ("tls-cert-file" | "tls-client-cert-file" | "ssl-chain-cert", _) => Ok(CERT_FILE),
+                ("tls-key-file" | "tls-client-key-file" | "ssl-key", _) => Ok(KEY_FILE),
+                ("tls-ca-cert-file" | "ssl-ca-cert", _) => Ok(CA_FILE),
+                _ => continue,
+            };
+            self.has_tls |= file.is_ok();
+            *value = file.map_or_else(RawValue::Text, |name| self.path(name));
+        }
+    }
+}

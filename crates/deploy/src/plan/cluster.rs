@@ -1,0 +1,250 @@
+//! Forms a cluster, and gives each shard its declared nodes and slots.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_model::{SLOT_COUNT, Slots};
+
+use super::group::{DeclaredShard, Group, GroupKind, Member, Role, Status};
+use super::step::{Blocker, Operation, Phase, Warning};
+use super::{Condition, Planner, Unpredictable};
+use crate::change::Risk;
+
+impl Group {
+    /// A node of the cluster that new nodes join.
+    pub fn seed(&self) -> Option<&Member> {
+        let rank = |member: &&Member| {
+            let peers = self.running().filter(|other| member.knows(other) && other.knows(member)).count();
+            (std::cmp::Reverse((peers, member.has_slots())), !member.is_declared)
+        };
+        self.running().min_by_key(rank)
+    }
+
+    /// The primary that a shard should have: the one that already has most of its slots.
+    fn leader(&self, shard: &DeclaredShard) -> Option<&Member> {
+        let rank = |member: &&Member| {
+            let kept = member.slots().filter(|slot| shard.slots.contains(*slot)).count();
+            (kept, member.has_slots(), self.replicas_of(&member.name).next().is_some())
+        };
+        // Of equals, `max_by_key` returns the last.
+        let members = shard.members.iter().rev().filter_map(|name| self.member(name));
+        members.filter(|member| member.is_running() && member.is_primary()).max_by_key(rank)
+    }
+
+    /// A replica in the shard whose primary is about to be removed. It can take over with all keys.
+    fn heir(&self, shard: &DeclaredShard) -> Option<(&Member, &Member)> {
+        let mut members = shard.members.iter().filter_map(|name| self.member(name));
+        if members.clone().any(Member::has_slots) {
+            return None;
+        }
+        members.find_map(|member| {
+            let primary = self.member(member.primary()?)?;
+            (!primary.is_declared && primary.has_slots()).then_some((primary, member))
+        })
+    }
+
+    fn shards(&self) -> Vec<DeclaredShard> {
+        if let GroupKind::Cluster(shards) = &self.kind { shards.clone() } else { Vec::new() }
+    }
+}
+
+impl Planner<'_> {
+    /// Adds new nodes, and finishes what an interrupted run has left.
+    pub(super) fn join_cluster(&mut self) -> Result<(), Unpredictable> {
+        let Some(seed) = self.group.seed().filter(|_| self.group.is_cluster()).cloned() else {
+            return Ok(());
+        };
+        if let Some(stopped) =
+            self.names(|member| member.status == Status::Stopped && member.has_slots()).first()
+        {
+            return Err(self.block(stopped, Blocker::SlotsOnStoppedNode));
+        }
+        self.wait(
+            Phase::Join,
+            self.names(|member| !member.is_running() && member.has_slots()),
+            &[Condition::Responds],
+        )?;
+        let is_outside =
+            |member: &Member| member.name != seed.name && !(member.knows(&seed) && seed.knows(member));
+        let outsiders = self.members(|member| {
+            member.is_declared && member.is_selected && member.is_running() && is_outside(member)
+        });
+        for member in &outsiders {
+            let peers = member.cluster.as_ref().map_or(0, |cluster| cluster.view.len());
+            let known = self.group.declared().filter(|other| member.knows(other)).count();
+            let has_own_data = member.is_primary() && (member.has_slots() || member.data.has_keys);
+            if has_own_data || (peers > 1 && known <= 1) {
+                return Err(self.block(&member.name, Blocker::ForeignCluster));
+            }
+        }
+        self.add(Phase::Join, outsiders.into_iter().map(|member| member.name), Operation::Meet)
+            .until(&[Condition::Agreed]);
+        self.finish_migrations();
+        if !self.group.is_fully_selected() {
+            return Ok(());
+        }
+        self.assign_slots()?;
+        for shard in self.group.shards() {
+            let heir = self.group.heir(&shard).map(|(primary, _)| primary);
+            let Some(primary) = heir.or_else(|| self.group.leader(&shard)).map(|member| member.name.clone())
+            else {
+                continue;
+            };
+            let is_spare = |member: &Member| {
+                member.is_primary()
+                    && !member.has_slots()
+                    && self.group.replicas_of(&member.name).next().is_none()
+            };
+            let spare = self.names(|member| {
+                shard.members.contains(&member.name) && member.name != primary && is_spare(member)
+            });
+            for name in &spare {
+                self.simulate_replica(name, &primary);
+            }
+            self.add(Phase::Join, spare, Operation::Replicate { primary });
+        }
+        Ok(())
+    }
+
+    fn finish_migrations(&mut self) {
+        let mut open: BTreeMap<(String, String), BTreeSet<u16>> = BTreeMap::new();
+        let primary_of =
+            |name: &String| self.group.member(name).and_then(Member::primary).unwrap_or(name).to_owned();
+        for member in self.group.running().filter(|member| member.is_primary()) {
+            for (slot, is_migrating, peer) in member.cluster.iter().flat_map(|cluster| &cluster.open_slots) {
+                // The peer may have failed over or left since. The slot then stays where it is.
+                let (own, peer) =
+                    (member.name.clone(), peer.as_ref().map_or_else(|| member.name.clone(), primary_of));
+                open.entry(if *is_migrating { (own, peer) } else { (peer, own) }).or_default().insert(*slot);
+            }
+        }
+        for ((from, to), slots) in open {
+            self.move_slots(Phase::Join, &from, &to, &slots.into_iter().collect());
+        }
+    }
+
+    fn assign_slots(&mut self) -> Result<(), Unpredictable> {
+        let states = self.group.members.iter().filter_map(|member| member.cluster.as_ref());
+        let assigned: Vec<Slots> =
+            states.map(|state| state.slots.clone()).filter(|slots| !slots.0.is_empty()).collect();
+        for shard in self.group.shards() {
+            let free: Slots = shard
+                .slots
+                .iter()
+                .filter(|slot| !assigned.iter().any(|slots| slots.contains(*slot)))
+                .collect();
+            let Some(leader) = self.group.leader(&shard).filter(|_| !free.0.is_empty()) else { continue };
+            let leader = leader.name.clone();
+            if self.group.running().any(|member| member.data.has_keys) {
+                // A slot has no owner for a moment while it moves.
+                return match self.group.check(&[Condition::Agreed], &[]) {
+                    Ok(()) => Err(self.block(&leader, Blocker::LostSlots(free))),
+                    Err(_) => self.wait(Phase::Join, vec![leader], &[Condition::Agreed]),
+                };
+            }
+            self.simulate_slots(&leader, &free, true);
+            self.add(Phase::Join, [leader], Operation::AssignSlots(free));
+        }
+        Ok(())
+    }
+
+    pub(super) fn reshape_cluster(&mut self) -> Result<(), Unpredictable> {
+        let mut leaders = Vec::new();
+        for shard in self.group.shards() {
+            if let Some((primary, heir)) = self.group.heir(&shard) {
+                self.switch_over(Phase::Reshape, &primary.clone(), &heir.name.clone(), false);
+            }
+            if self.group.leader(&shard).is_none() {
+                let first = &shard.members[0];
+                self.add_disruptive(Phase::Reshape, first, Operation::Detach);
+                self.add(Phase::Reshape, [first], Operation::Meet).until(&[Condition::Agreed]);
+                self.simulate(first, |member| member.role = Role::Primary);
+            }
+            leaders.push((self.group.leader(&shard).ok_or(Unpredictable)?.name.clone(), shard));
+        }
+        // Replicas first, so that a new shard has them before it gets keys.
+        self.attach_replicas(&leaders);
+        while let Some((from, to, slots)) = self.next_move(&leaders) {
+            self.move_slots(Phase::Reshape, &from, &to, &slots);
+        }
+        self.attach_replicas(&leaders);
+        Ok(())
+    }
+
+    fn attach_replicas(&mut self, leaders: &[(String, DeclaredShard)]) {
+        let is_stray = |member: &Member, leader: &String| {
+            member.name != *leader && member.primary() != Some(leader) && !member.has_slots()
+        };
+        for (leader, shard) in leaders {
+            for name in self.names(|member| shard.members.contains(&member.name) && is_stray(member, leader))
+            {
+                self.add_disruptive(Phase::Reshape, &name, Operation::Replicate { primary: leader.clone() });
+                self.simulate_replica(&name, leader);
+            }
+        }
+    }
+
+    /// A primary that loses its last slot turns into a replica, so a leader gets new slots before it gives that one away.
+    fn next_move(&self, leaders: &[(String, DeclaredShard)]) -> Option<(String, String, Slots)> {
+        let mut moves = Vec::new();
+        for (to, shard) in leaders {
+            for from in self.group.running().filter(|member| member.name != *to && member.has_slots()) {
+                let mut slots: Vec<u16> = from.slots().filter(|slot| shard.slots.contains(*slot)).collect();
+                let is_leader = leaders.iter().any(|(leader, _)| *leader == from.name);
+                let would_empty = is_leader && slots.len() == from.slots().count();
+                if would_empty {
+                    slots.pop();
+                }
+                moves
+                    .extend((!slots.is_empty()).then(|| {
+                        (would_empty, (from.name.clone(), to.clone(), slots.into_iter().collect()))
+                    }));
+            }
+        }
+        moves.into_iter().min_by_key(|(would_empty, _)| *would_empty).map(|(_, next)| next)
+    }
+
+    fn move_slots(&mut self, phase: Phase, from: &str, to: &str, slots: &Slots) {
+        let Some((source, target)) = self.group.member(from).zip(self.group.member(to)) else { return };
+        let size =
+            source.data.dataset_size * slots.iter().count() as u64 / source.slots().count().max(1) as u64;
+        let is_too_much = size > 0 && (1..target.data.used_memory + size).contains(&target.data.memory_limit);
+        let reason = format!("about {} MB of keys move to {to}, which exceeds its `maxmemory`", size >> 20);
+        let is_resumed = phase == Phase::Join;
+        let requires = if is_resumed { &[Condition::Agreed] } else { self.group.health() };
+        self.add(phase, [to], Operation::MoveSlots { from: from.to_owned(), slots: slots.clone() })
+            .requires(requires)
+            .until(&[Condition::Agreed])
+            .risks((is_too_much && !is_resumed).then(|| Warning::new(Risk::Eviction, reason)));
+        self.simulate_slots(from, slots, false);
+        self.simulate_slots(to, slots, true);
+        self.simulate(from, |Member { data, .. }| {
+            (data.dataset_size, data.used_memory) =
+                (data.dataset_size.saturating_sub(size), data.used_memory.saturating_sub(size));
+        });
+        self.simulate(to, |Member { data, .. }| {
+            (data.dataset_size, data.used_memory) = (data.dataset_size + size, data.used_memory + size);
+        });
+    }
+
+    fn simulate_slots(&mut self, name: &str, slots: &Slots, is_owner: bool) {
+        self.simulate(name, |member| {
+            let own = &mut member.cluster.get_or_insert_default().slots;
+            *own = (0..SLOT_COUNT)
+                .filter(|slot| if slots.contains(*slot) { is_owner } else { own.contains(*slot) })
+                .collect();
+        });
+    }
+
+    pub(super) fn forget_undeclared(&mut self) {
+        let mut undeclared =
+            self.members(|member| !member.is_declared && member.cluster.is_some() && !member.has_slots());
+        // A node refuses to forget its own primary.
+        undeclared.sort_by_key(Member::is_primary);
+        for member in undeclared {
+            let removal = Warning::new(Risk::Removal, "it leaves the cluster, and is reset");
+            self.add(Phase::Forget, [&member.name], Operation::Forget)
+                .requires(if member.is_running() { &[Condition::Synchronized] } else { &[] })
+                .risks((member.status != Status::Stopped).then_some(removal));
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! What the planner knows about the servers: their state, and how it differs from the spec.
+
+use std::collections::BTreeMap;
+
+use cachewright_model::{AnyNode, Model, SentinelSet, Shard, Slots, Topology};
+
+use super::work::Work;
+
+/// A deployment or a sentinel set.
+#[derive(Debug, Clone)]
+pub struct Group {
+    /// Its directory in the rendered output: `sessions`, `sentinels-main`.
+    pub name: String,
+    pub kind: GroupKind,
+    /// The declared nodes in the order of the spec, then servers that are not declared.
+    pub members: Vec<Member>,
+    /// The sentinels that should monitor it.
+    pub watchers: Vec<Watcher>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GroupKind {
+    Standalone,
+    /// A primary with replicas. It has watchers if Sentinel does the failover.
+    Replicated {
+        initial_primary: String,
+    },
+    Cluster(Vec<DeclaredShard>),
+    Sentinels,
+    Memcached,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeclaredShard {
+    /// The initial primary comes first.
+    pub members: Vec<String>,
+    pub slots: Slots,
+}
+
+/// A server. Members refer to each other by name.
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct Member {
+    /// The node's name in its group, or the address of a server that has none.
+    pub name: String,
+    pub is_declared: bool,
+    pub is_selected: bool,
+    /// Whether it has a unit that cachewright rendered.
+    pub has_unit: bool,
+    /// Whether it has never run, and has no data.
+    pub is_new: bool,
+    pub status: Status,
+    pub work: Work,
+    /// For a stopped server, the role that it will start with.
+    pub role: Role,
+    /// The address under which its primary lists it.
+    pub listed_address: Option<(String, u16)>,
+    /// Whether a restart would give it another role than it has now.
+    pub has_unsaved_role: bool,
+    /// `replica-priority` on the server, and in the spec.
+    pub priority: u32,
+    pub wanted_priority: u32,
+    /// `min-replicas-to-write` in the spec.
+    pub min_replicas: u32,
+    /// Whether it has the `FAILOVER` command.
+    pub can_hand_over: bool,
+    pub data: Data,
+    /// `None` outside a cluster, and before its first start.
+    pub cluster: Option<ClusterState>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Status {
+    #[default]
+    Running,
+    Stopped,
+    Busy(Activity),
+    /// Holds the error.
+    Unresponsive(String),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum Activity {
+    #[strum(to_string = "starting or stopping")]
+    StartingOrStopping,
+    #[strum(to_string = "loading its data")]
+    Loading,
+    #[strum(to_string = "in a failover")]
+    FailingOver,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Role {
+    #[default]
+    Primary,
+    /// `primary` is `None` if that is not a member.
+    Replica { primary: Option<String>, link: Link },
+}
+
+/// The state of replication, as both sides see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Link {
+    Down,
+    Syncing,
+    Up,
+}
+
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct Data {
+    /// For a stopped server, whether it may have some in its files.
+    pub has_keys: bool,
+    /// Whether it has its keys again after a restart with the spec's settings.
+    pub survives_restart: bool,
+    pub is_rewriting_aof: bool,
+    pub cannot_save: bool,
+    /// The current replication ID, then the previous one.
+    pub history: Vec<String>,
+    pub offset: u64,
+    /// In bytes. A limit of 0 means none.
+    pub dataset_size: u64,
+    pub used_memory: u64,
+    pub memory_limit: u64,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct ClusterState {
+    pub id: String,
+    pub is_ok: bool,
+    pub slots: Slots,
+    /// The slots that it is migrating (`true`) or importing, with the other member.
+    pub open_slots: Vec<(u16, bool, Option<String>)>,
+    /// What it knows about each node, including itself, by ID. Empty if it was not asked.
+    pub view: BTreeMap<String, PeerView>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PeerView {
+    pub primary_id: Option<String>,
+    pub slots: Slots,
+    /// The configuration epoch of a primary.
+    pub epoch: u64,
+    pub is_reachable: bool,
+}
+
+/// A sentinel, from the point of view of one deployment.
+#[derive(Debug, Clone, Default)]
+pub struct Watcher {
+    pub name: String,
+    pub is_selected: bool,
+    pub status: Status,
+    /// `None` if it does not run, or does not monitor the deployment.
+    pub view: Option<SentinelView>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct SentinelView {
+    /// `None` if that is not a member.
+    pub primary: Option<String>,
+    pub reaches_primary: bool,
+    /// The replicas that it reaches, with their priorities.
+    pub replicas: BTreeMap<String, u32>,
+    /// The number of other sentinels that it reaches.
+    pub peers: usize,
+    pub has_quorum: bool,
+    /// Whether it remembers a server or sentinel that is not in the spec, and is stopped or about to be.
+    pub has_stale: bool,
+}
+
+impl Member {
+    pub(super) fn declared(node: &AnyNode<'_>) -> Self {
+        let number = |name| node.config()?.number(name)?.try_into().ok();
+        Member {
+            name: node.id().to_string(),
+            is_declared: true,
+            wanted_priority: number("replica-priority").unwrap_or_default(),
+            min_replicas: number("min-replicas-to-write").unwrap_or_default(),
+            ..Member::default()
+        }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.status == Status::Running
+    }
+
+    pub(crate) fn is_primary(&self) -> bool {
+        self.role == Role::Primary
+    }
+
+    pub fn primary(&self) -> Option<&str> {
+        match &self.role {
+            Role::Primary => None,
+            Role::Replica { primary, .. } => primary.as_deref(),
+        }
+    }
+
+    pub(super) fn has_link(&self, state: Link) -> bool {
+        matches!(self.role, Role::Replica { link, .. } if link == state)
+    }
+
+    pub fn slots(&self) -> impl Iterator<Item = u16> {
+        self.cluster.iter().flat_map(|cluster| cluster.slots.iter())
+    }
+
+    pub(super) fn has_slots(&self) -> bool {
+        self.slots().next().is_some()
+    }
+
+    pub(crate) fn knows(&self, other: &Member) -> bool {
+        let states = self.cluster.as_ref().zip(other.cluster.as_ref());
+        states.is_some_and(|(own, other)| own.view.contains_key(&other.id))
+    }
+}
+
+impl Group {
+    /// A group without members. One that is not in the spec counts as standalone.
+    pub(super) fn new(model: &Model, name: &str) -> Self {
+        let kind = match AnyNode::all(model).find(|node| node.group_dir() == name) {
+            Some(AnyNode::Sentinel(..)) => GroupKind::Sentinels,
+            Some(AnyNode::Memcached(..)) => GroupKind::Memcached,
+            Some(AnyNode::Server(deployment, _)) => {
+                let name_of = |index: usize| deployment.nodes[index].id.to_string();
+                let shard = |shard: &Shard| DeclaredShard {
+                    members: shard.nodes().map(name_of).collect(),
+                    slots: shard.slots.clone(),
+                };
+                match &deployment.topology {
+                    Topology::Standalone => GroupKind::Standalone,
+                    Topology::Cluster { shards } => GroupKind::Cluster(shards.iter().map(shard).collect()),
+                    Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+                        GroupKind::Replicated { initial_primary: name_of(*primary) }
+                    }
+                }
+            }
+            None => GroupKind::Standalone,
+        };
+        Group { name: name.to_owned(), kind, members: Vec::new(), watchers: Vec::new() }
+    }
+
+    /// The group of the sentinels that monitor a deployment, and their name for it.
+    pub fn monitor<'m>(model: &'m Model, deployment: &str) -> Option<(String, &'m str)> {
+        match &model.deployments.iter().find(|other| other.name.value == deployment)?.topology {
+            Topology::Sentinel { monitor, .. } => {
+                Some((SentinelSet::dir_name(&monitor.sentinel_set), &monitor.master_name))
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn member(&self, name: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.name == name)
+    }
+
+    pub(super) fn declared(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_declared)
+    }
+
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.is_running())
+    }
+
+    pub(crate) fn replicas_of<'g>(&'g self, primary: &'g str) -> impl Iterator<Item = &'g Member> {
+        self.running().filter(move |member| member.primary() == Some(primary))
+    }
+
+    /// Whether the command applies to all of its nodes.
+    pub(crate) fn is_fully_selected(&self) -> bool {
+        self.declared().all(|member| member.is_selected)
+    }
+
+    pub fn is_cluster(&self) -> bool {
+        matches!(self.kind, GroupKind::Cluster(_))
+    }
+
+    /// The primary of a replicated deployment. Of several, the one that clients most likely use.
+    pub fn primary(&self) -> Option<&Member> {
+        let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
+        let rank = |member: &&Member| {
+            let views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
+            let votes = views.filter(|view| view.primary.as_ref() == Some(&member.name)).count();
+            (
+                votes,
+                member.data.has_keys,
+                self.replicas_of(&member.name).count(),
+                member.name == *initial_primary,
+            )
+        };
+        self.running().filter(|member| member.is_primary()).max_by_key(rank)
+    }
+}

@@ -1,0 +1,181 @@
+//! Turns the state of a fleet into the steps that make it match the spec. Nothing here connects or prints.
+//!
+//! A plan depends only on the state. `apply` carries out its first step and plans again, so the same code continues after
+//! an interruption. The later steps come from a simulation of the earlier ones.
+
+mod cluster;
+mod condition;
+mod group;
+mod nodes;
+mod observed;
+mod predicted;
+mod replication;
+pub mod report;
+mod restart;
+mod step;
+#[cfg(test)]
+mod tests;
+mod work;
+
+pub use self::condition::Unmet;
+pub(crate) use self::condition::{Condition, Problem};
+pub use self::group::Role;
+pub(crate) use self::group::{Activity, Group, GroupKind, Link, Member, Status};
+pub(crate) use self::observed::{Observed, OnHost, UnitState, for_drift, groups};
+pub use self::predicted::for_diff;
+use self::step::{Blocker, Phase};
+pub use self::step::{Operation, Step};
+pub(crate) use self::work::{RestartReason, Update};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Goal {
+    Everything,
+    /// Only what the Redis protocol can change about roles, members and slots.
+    Topology,
+    /// Makes a node the primary of its deployment or shard.
+    Failover {
+        group: String,
+        to: String,
+    },
+}
+
+pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
+    let changes_login = |member: &Member| member.work.updates.iter().any(|update| update.is_internal_login);
+    let is_login_at_risk = groups.iter().any(|group| {
+        let restarts_sentinel =
+            |member: &Member| group.kind == GroupKind::Sentinels && !member.work.restart.is_empty();
+        group
+            .members
+            .iter()
+            .any(|member| member.is_selected && (changes_login(member) || restarts_sentinel(member)))
+    });
+    let mut steps = Vec::new();
+    for group in groups {
+        let mut planner = Planner { group: group.clone(), goal, steps: Vec::new() };
+        if is_login_at_risk {
+            let left_out = planner.names(|member| !member.is_selected && changes_login(member));
+            planner.add(Phase::Blocked, left_out, Operation::Manual(Blocker::PartialLoginChange));
+        }
+        planner.run();
+        steps.extend(planner.steps);
+    }
+    steps.sort_by_key(|step| step.phase);
+    steps
+}
+
+/// Plans one group. Each step that it adds also changes `group` as it will change the servers.
+struct Planner<'g> {
+    group: Group,
+    goal: &'g Goal,
+    steps: Vec<Step>,
+}
+
+/// The rest of a group's plan depends on how its steps so far turn out.
+struct Unpredictable;
+
+impl Planner<'_> {
+    fn run(&mut self) {
+        let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
+        if is_target || self.group.members.iter().any(|member| member.is_selected) {
+            let _ = self.plan_all();
+        } else {
+            self.monitor();
+            self.reset_sentinels();
+        }
+        self.steps.retain(|step| !step.nodes.is_empty());
+        self.check_health_first();
+    }
+
+    fn plan_all(&mut self) -> Result<(), Unpredictable> {
+        self.settle()?;
+        self.repair_roles()?;
+        if let Goal::Failover { to, .. } = self.goal {
+            self.fail_over(to);
+            self.restore_priorities();
+            return Ok(());
+        }
+        if *self.goal == Goal::Everything {
+            self.update_nodes();
+            self.start_nodes()?;
+        }
+        self.join_cluster()?;
+        self.monitor();
+        if *self.goal == Goal::Everything {
+            self.restart_nodes();
+        }
+        if self.group.is_fully_selected() {
+            self.reshape_cluster()?;
+            self.remove_undeclared();
+        }
+        self.restore_priorities();
+        Ok(())
+    }
+
+    /// Refuses an unhealthy group before its files are replaced, if nothing in the plan would heal it.
+    fn check_health_first(&mut self) {
+        let Some(index) = self.steps.iter().position(|step| step.operation == Operation::Install) else {
+            return;
+        };
+        let mut others = self.steps.iter().filter(|step| step.operation != Operation::Install);
+        if others.next().is_some_and(|next| next.is_disruptive() && next.requires == self.group.health()) {
+            self.steps[index].requires(self.group.health());
+        }
+    }
+
+    /// A step without nodes is left out of the plan.
+    fn add(
+        &mut self,
+        phase: Phase,
+        nodes: impl IntoIterator<Item = impl Into<String>>,
+        operation: Operation,
+    ) -> &mut Step {
+        self.steps.push_mut(Step {
+            group: self.group.name.clone(),
+            nodes: nodes.into_iter().map(Into::into).collect(),
+            operation,
+            requires: Vec::new(),
+            until: Vec::new(),
+            risks: Vec::new(),
+            phase,
+        })
+    }
+
+    /// Adds a step that needs a healthy group.
+    fn add_disruptive(&mut self, phase: Phase, node: &str, operation: Operation) -> &mut Step {
+        let health = self.group.health();
+        self.add(phase, [node], operation).requires(health)
+    }
+
+    fn block(&mut self, node: &str, blocker: Blocker) -> Unpredictable {
+        self.add(Phase::Blocked, [node], Operation::Manual(blocker));
+        Unpredictable
+    }
+
+    fn wait(
+        &mut self,
+        phase: Phase,
+        nodes: Vec<String>,
+        conditions: &[Condition],
+    ) -> Result<(), Unpredictable> {
+        let step = self.add(phase, nodes, Operation::Wait).until(conditions);
+        if step.nodes.is_empty() { Ok(()) } else { Err(Unpredictable) }
+    }
+
+    fn members(&self, filter: impl Fn(&Member) -> bool) -> Vec<Member> {
+        self.group.members.iter().filter(|member| filter(member)).cloned().collect()
+    }
+
+    fn names(&self, filter: impl Fn(&Member) -> bool) -> Vec<String> {
+        self.group.members.iter().filter(|member| filter(member)).map(|member| member.name.clone()).collect()
+    }
+
+    fn simulate(&mut self, name: &str, effect: impl FnOnce(&mut Member)) {
+        self.group.members.iter_mut().find(|member| member.name == name).map(effect);
+    }
+
+    fn simulate_replica(&mut self, name: &str, primary: &str) {
+        self.simulate(name, |member| {
+            member.role = Role::Replica { primary: Some(primary.to_owned()), link: Link::Up }
+        });
+    }
+}

@@ -1,0 +1,294 @@
+//! Plans and their outcome as text, for `apply`, `diff`, `drift` and `upgrade`.
+
+use std::collections::BTreeSet;
+
+use anstyle::Style;
+use cachewright_diagnostic::escape::{escape_controls_inline, markdown};
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::table::TextTable;
+use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
+use cachewright_diagnostic::pluralize;
+use serde::Serialize;
+
+use crate::apply::{Error, HostProblem};
+use crate::change::{Risk, Subject};
+use crate::plan::{Activity, Group, GroupKind, Link, Member, Operation, Problem, Role, Status, Step, Update};
+
+/// One line, without the group.
+pub fn describe(step: &Step) -> String {
+    let nodes = step.nodes.join(", ");
+    match &step.operation {
+        Operation::Manual(blocker) => format!("by hand, on {nodes}: {blocker}"),
+        Operation::Wait => format!("wait for {nodes}; the next steps depend on the result"),
+        Operation::Install => format!("install files for {nodes}"),
+        Operation::Configure(updates) => format!("{} on {nodes}", list(updates.iter().map(describe_update))),
+        Operation::SetPriority(priority) => format!("set replica-priority to {priority} on {nodes}"),
+        Operation::Start => format!("start {nodes}"),
+        Operation::Restart(reasons) => format!("restart {nodes} for {}", list(reasons.iter())),
+        Operation::Remove => format!("stop {nodes} and remove its unit; its data files stay"),
+        Operation::SwitchOver { from, .. } => format!("switch the primary from {from} to {nodes}"),
+        Operation::Announce => format!("tell the sentinels that {nodes} is the primary"),
+        Operation::Promote => format!("make {nodes} the primary"),
+        Operation::Replicate { primary } => format!("make {nodes} replicate from {primary}"),
+        Operation::SaveRole => format!("save the role of {nodes}"),
+        Operation::Monitor { primary } => format!("make the sentinels {nodes} monitor {primary}"),
+        Operation::ResetSentinel => format!("make the sentinel {nodes} forget removed servers"),
+        Operation::Meet => format!("add {nodes} to the cluster"),
+        Operation::AssignSlots(slots) => format!("assign the slots {slots} to {nodes}"),
+        Operation::MoveSlots { from, slots } => {
+            format!("move {} from {from} to {nodes}", pluralize(slots.iter().count(), "slot"))
+        }
+        Operation::Detach => format!("turn the replica {nodes} into an empty primary"),
+        Operation::Forget => format!("remove {nodes} from the cluster"),
+    }
+}
+
+fn list(items: impl Iterator<Item = impl ToString>) -> String {
+    let mut texts: Vec<String> = items.map(|item| item.to_string()).collect();
+    texts.dedup();
+    texts.join(", ")
+}
+
+fn describe_update(update: &Update) -> String {
+    match (&update.subject, &update.value) {
+        (Subject::Setting(name), Some(value)) => format!("set {name} to {value}"),
+        (Subject::Setting(name), None) => format!("set {name}"),
+        (Subject::Certificate, _) => "reload the certificate".to_owned(),
+        (Subject::Password(name), _) => format!("add a password for {name}"),
+        (subject, _) if update.is_revocation() => format!("revoke old access of {subject}"),
+        (subject, _) => format!("grant new access to {subject}"),
+    }
+}
+
+fn risks(steps: &[Step]) -> BTreeSet<Risk> {
+    steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk).collect()
+}
+
+fn allow_flag(steps: &[Step]) -> Option<String> {
+    let risks: Vec<String> = risks(steps).iter().map(Risk::to_string).collect();
+    (!risks.is_empty()).then(|| format!("--allow {}", risks.join(",")))
+}
+
+/// The numbered steps with their risks. Empty if there are none.
+pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    if steps.is_empty() {
+        return page.text;
+    }
+    let flag = allow_flag(steps).map(|flag| format!(" (needs {flag})")).unwrap_or_default();
+    page.line(&page.paint(BOLD, &format!("{title}{flag}:")));
+    let (width, mut shown) = (steps.len().to_string().len(), Vec::new());
+    for (number, step) in (1..).zip(steps) {
+        let style = if matches!(step.operation, Operation::Manual(_)) { ERROR_STYLE } else { Style::new() };
+        page.paragraph(
+            &format!("  {number:width$}. "),
+            &format!("{}: {}", step.group, describe(step)),
+            style,
+        );
+        let (repeated, new): (Vec<_>, Vec<_>) =
+            step.risks.iter().partition(|warning| shown.contains(warning));
+        let lines = new.iter().map(|warning| format!("{}: {}", warning.risk, warning.reason));
+        let names =
+            (!repeated.is_empty()).then(|| list(repeated.iter().map(|warning| warning.risk)) + ", as above");
+        for line in lines.chain(names) {
+            page.paragraph(&format!("  {:width$}  ! ", ""), &line, ERROR_STYLE);
+        }
+        shown.extend(new);
+    }
+    page.text + "\n"
+}
+
+pub(crate) fn markdown(steps: &[Step]) -> String {
+    let item = |(number, step): (usize, &Step)| {
+        let risks: String = risks(std::slice::from_ref(step))
+            .iter()
+            .map(|risk| [" **", &risk.to_string(), "**"].concat())
+            .collect();
+        format!("{number}. {}{risks}\n", markdown::text(&format!("{}: {}", step.group, describe(step))))
+    };
+    let items: String = (1..).zip(steps).map(item).collect();
+    if steps.is_empty() { items } else { format!("\n### Steps of `apply`\n\n{items}") }
+}
+
+/// docs/apply.md describes the fields.
+#[derive(Serialize)]
+pub(crate) struct StepJson<'a> {
+    deployment: &'a str,
+    nodes: &'a [String],
+    operation: &'static str,
+    description: String,
+    /// The other server of a switchover, of replication, or of moving slots.
+    peer: Option<&'a str>,
+    slots: Option<String>,
+    requires: Vec<&'static str>,
+    until: Vec<&'static str>,
+    risks: Vec<RiskJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct RiskJson<'a> {
+    risk: String,
+    reason: &'a str,
+}
+
+/// The output of `apply --dry-run --format json`.
+pub fn document(steps: &[Step]) -> String {
+    cachewright_diagnostic::output::json::to_pretty_json(
+        &serde_json::json!({ "format": "cachewright.plan", "version": 1, "steps": json(steps) }),
+    )
+}
+
+pub(crate) fn json(steps: &[Step]) -> Vec<StepJson<'_>> {
+    fn step_json(step: &Step) -> StepJson<'_> {
+        let (peer, slots) = match &step.operation {
+            Operation::SwitchOver { from: peer, .. }
+            | Operation::Replicate { primary: peer }
+            | Operation::Monitor { primary: peer } => (Some(peer), None),
+            Operation::MoveSlots { from, slots } => (Some(from), Some(slots)),
+            Operation::AssignSlots(slots) => (None, Some(slots)),
+            _ => (None, None),
+        };
+        StepJson {
+            deployment: &step.group,
+            nodes: &step.nodes,
+            operation: step.operation.name(),
+            description: describe(step),
+            peer: peer.map(String::as_str),
+            slots: slots.map(ToString::to_string),
+            requires: step.requires.iter().map(Into::into).collect(),
+            until: step.until.iter().map(Into::into).collect(),
+            risks: step
+                .risks
+                .iter()
+                .map(|warning| RiskJson { risk: warning.risk.to_string(), reason: &warning.reason })
+                .collect(),
+        }
+    }
+    steps.iter().map(step_json).collect()
+}
+
+/// Why a run has stopped, and the way out.
+pub fn error(error: &Error, options: HumanOptions) -> String {
+    let by_host = |problems: &[HostProblem]| -> Vec<String> {
+        problems.iter().map(|problem| format!("{}: {}", problem.host, problem.text)).collect()
+    };
+    let (title, details, help) = match error {
+        Error::Unreachable(problems) => (
+            "cannot work on all hosts".to_owned(),
+            by_host(problems),
+            "`ssh HOST sudo -n true` must work. If a host is gone for good, replace it in the spec"
+                .to_owned(),
+        ),
+        Error::Locked(holder) => (
+            format!("another run is changing these servers: {holder}"),
+            Vec::new(),
+            "wait until it ends. If it has lost its connection, that takes 45 seconds".to_owned(),
+        ),
+        Error::NotReady(problems) => ("the hosts are not ready".to_owned(), by_host(problems), String::new()),
+        Error::Blocked(steps) => {
+            let manual = steps.iter().filter_map(|step| match &step.operation {
+                Operation::Manual(blocker) => {
+                    Some(format!("{}/{}: {blocker}", step.group, step.nodes.join(", ")))
+                }
+                _ => None,
+            });
+            ("this needs a manual step first".to_owned(), manual.collect(), String::new())
+        }
+        Error::NotAllowed(steps) => {
+            let help = format!(
+                "if you accept the risks marked with `!`, add `{}`",
+                allow_flag(steps).unwrap_or_default()
+            );
+            ("the plan has risks that are not allowed".to_owned(), Vec::new(), help)
+        }
+        Error::Declined => (
+            "the plan was not confirmed".to_owned(),
+            Vec::new(),
+            "without a terminal, pass `--yes`".to_owned(),
+        ),
+        Error::TimedOut { group, reason } => {
+            (format!("`{group}` is not healthy: {reason}"), Vec::new(), way_out(&reason.problem).to_owned())
+        }
+        Error::Failed { step, reason } => {
+            (format!("{}: could not {}", step.group, describe(step)), vec![reason.clone()], String::new())
+        }
+        Error::DidNotStart { node, log, is_restored } => {
+            let outcome = if *is_restored { "it runs again with its previous files" } else { "it is down" };
+            (
+                format!("{node} did not start, and {outcome}. The end of its log:"),
+                log.lines().map(str::to_owned).collect(),
+                String::new(),
+            )
+        }
+    };
+    let mut page = TerminalText::new(options);
+    page.paragraph("error: ", &title, BOLD);
+    for line in &details {
+        page.line(&format!("  {}", escape_controls_inline(line)));
+    }
+    if !help.is_empty() {
+        page.paragraph("help: ", &help, Style::new());
+    }
+    page.text
+}
+
+fn way_out(problem: &Problem) -> &'static str {
+    match problem {
+        Problem::Unresponsive(_) => {
+            "if it hangs or has a broken configuration, stop its unit: the next run starts it with the spec's files. If it has a password \
+             that is not in the spec, put that into REDISCLI_AUTH, with `--user` for its user"
+        }
+        Problem::Stopped => "start it, or remove it from the spec",
+        Problem::Busy(Activity::FailingOver) => {
+            "run this again when the failover is over. If its replica is gone, send the server `FAILOVER ABORT`"
+        }
+        Problem::CannotSave => "free some space, send it `BGSAVE` or `BGREWRITEAOF`, and run this again",
+        problem if problem.depends_on_data_size() => {
+            "check its log and its free disk space. If it only needs more time, run this again with a longer `--wait`"
+        }
+        _ => "`cachewright drift` shows more. Fix the cause, and run this again",
+    }
+}
+
+/// The role and health of each server in the groups that are not done.
+pub fn state(groups: &[Group], remaining: &[Step], options: HumanOptions) -> String {
+    let mut table = TextTable::with_header(["NODE", "ROLE", "STATE"]);
+    let is_done = |group: &&Group| {
+        group.check(group.health(), &[]).is_ok() && remaining.iter().all(|step| step.group != group.name)
+    };
+    for group in groups.iter().filter(|group| !is_done(group)) {
+        for member in &group.members {
+            table.row([format!("{}/{}", group.name, member.name), role(group, member), status(member)]);
+        }
+    }
+    table.render(options.width)
+}
+
+fn role(group: &Group, member: &Member) -> String {
+    match (&group.kind, &member.role) {
+        _ if member.status != Status::Running => String::new(),
+        (GroupKind::Sentinels, _) => "sentinel".to_owned(),
+        (GroupKind::Memcached, _) => "memcached".to_owned(),
+        (_, Role::Primary) => "primary".to_owned(),
+        (_, Role::Replica { primary, .. }) => {
+            format!("replica of {}", primary.as_deref().unwrap_or("an unknown server"))
+        }
+    }
+}
+
+fn status(member: &Member) -> String {
+    let state = match (&member.status, &member.role) {
+        (Status::Stopped, _) => "stopped".to_owned(),
+        (Status::Busy(activity), _) => activity.to_string(),
+        (Status::Unresponsive(error), _) => error.clone(),
+        (_, Role::Replica { link: Link::Down, .. }) => "link down".to_owned(),
+        (_, Role::Replica { link: Link::Syncing, .. }) => "syncing".to_owned(),
+        _ => "up".to_owned(),
+    };
+    match &member.work {
+        _ if !member.is_declared => state + ", not in the spec",
+        work if !work.restart.is_empty() => state + ", needs a restart",
+        work if !work.updates.is_empty() => state + ", needs live changes",
+        _ => state,
+    }
+}

@@ -1,0 +1,229 @@
+//! Rolling restarts and switchovers.
+
+use super::group::{Group, GroupKind, Link, Member, Role};
+use super::step::{Blocker, Operation, Phase, Warning};
+use super::{Condition, Planner};
+use crate::change::Risk;
+
+/// A temporary primary has this `replica-priority`, plus the index of the member that gets the role back. Only Sentinel
+/// reads the setting, and it needs no temporary primaries. So the servers themselves remember what is left to do.
+const STAND_IN_PRIORITY: u32 = 900_000;
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TargetError {
+    #[error("a cluster has several primaries: name a replica with `--to`. Its replicas are {0}")]
+    Ambiguous(String),
+    #[error("it has no running replica that may become the primary")]
+    NoReplica,
+    #[error(
+        "its primary does not respond, so it cannot hand over its role: see `cachewright explain apply#if-the-primary-is-down`"
+    )]
+    NoPrimary,
+    #[error("it has no node `{0}`; its nodes are {1}")]
+    Unknown(String, String),
+    #[error("`{0}` has `replica-priority 0`, so Sentinel never promotes it")]
+    NeverPromoted(String),
+}
+
+impl Group {
+    /// The priority that marks the temporary replacement of a primary.
+    pub(crate) fn stand_in_priority(&self, primary: &str) -> u32 {
+        let mut numbered = (STAND_IN_PRIORITY..).zip(&self.members);
+        numbered
+            .find(|(_, member)| member.name == primary)
+            .map_or(STAND_IN_PRIORITY, |(priority, _)| priority)
+    }
+
+    /// The replica that should take over from a primary: the one that Sentinel would choose.
+    pub(crate) fn successor<'g>(&'g self, primary: &'g str) -> Option<&'g Member> {
+        let is_eligible =
+            |member: &&Member| member.is_declared && (self.watchers.is_empty() || member.wanted_priority > 0);
+        let rank =
+            |member: &&Member| (member.wanted_priority == 0, member.priority != 1, member.wanted_priority);
+        self.replicas_of(primary).filter(is_eligible).min_by_key(rank)
+    }
+
+    /// The node that `failover` makes a primary.
+    pub fn failover_target(&self, requested: Option<&str>) -> Result<String, TargetError> {
+        let names = |filter: &dyn Fn(&Member) -> bool| -> Vec<String> {
+            self.declared().filter(|member| filter(member)).map(|member| member.name.clone()).collect()
+        };
+        let replicas = || names(&|member| !member.is_primary()).join(", ");
+        let Some(name) = requested else {
+            return match (&self.kind, self.primary()) {
+                (GroupKind::Cluster(_), _) => Err(TargetError::Ambiguous(replicas())),
+                (_, Some(primary)) => self
+                    .successor(&primary.name)
+                    .map(|member| member.name.clone())
+                    .ok_or(TargetError::NoReplica),
+                (GroupKind::Replicated { .. }, None) => Err(TargetError::NoPrimary),
+                _ => Err(TargetError::NoReplica),
+            };
+        };
+        match self
+            .declared()
+            .find(|member| member.name == name.strip_prefix(&format!("{}/", self.name)).unwrap_or(name))
+        {
+            None => Err(TargetError::Unknown(name.to_owned(), names(&|_| true).join(", "))),
+            Some(_) if !matches!(self.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_)) => {
+                Err(TargetError::NoReplica)
+            }
+            Some(member) if member.wanted_priority == 0 && !self.watchers.is_empty() => {
+                Err(TargetError::NeverPromoted(name.to_owned()))
+            }
+            Some(member) => Ok(member.name.clone()),
+        }
+    }
+
+    fn replaced_by(&self, primary: &Member) -> Option<&Member> {
+        let member =
+            self.members.get(usize::try_from(primary.priority.checked_sub(STAND_IN_PRIORITY)?).ok()?)?;
+        (member.is_declared && member.is_running() && member.primary() == Some(&primary.name))
+            .then_some(member)
+    }
+}
+
+impl Planner<'_> {
+    /// Restarts all replicas first: an old version may be unable to copy the data of a new one.
+    pub(super) fn restart_nodes(&mut self) {
+        let is_due =
+            |member: &Member| member.is_selected && member.is_running() && !member.work.restart.is_empty();
+        loop {
+            let replicas = self.group.running().filter(|member| is_due(member) && !member.is_primary());
+            let primaries = || self.group.running().filter(|member| member.is_primary());
+            let due_primary = primaries().find(|member| is_due(member)).cloned();
+            let stand_in = primaries()
+                .find_map(|primary| Some((primary.clone(), self.group.replaced_by(primary)?.name.clone())));
+            // A restart may be what fixes a broken link.
+            if let Some(replica) = replicas.min_by_key(|member| !member.has_link(Link::Down)).cloned() {
+                self.restart(&replica);
+            } else if let Some((primary, original)) = stand_in {
+                self.switch_over(Phase::Restart, &primary, &original, false);
+            } else if let Some(primary) = due_primary {
+                let is_left_behind = |replica: &Member| {
+                    !replica.is_selected && (replica.work.needs_install || !replica.work.restart.is_empty())
+                };
+                if primary.work.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
+                    && self.group.replicas_of(&primary.name).any(is_left_behind)
+                {
+                    self.block(&primary.name, Blocker::ReplicasFirst);
+                    break;
+                }
+                // A cluster node without slots cannot fail over, and has no clients.
+                let serves = !self.group.is_cluster() || primary.has_slots();
+                match self.successor(&primary.name).filter(|_| serves) {
+                    Some(to) => {
+                        self.switch_over(Phase::Restart, &primary, &to, self.group.watchers.is_empty());
+                    }
+                    None => self.restart(&primary),
+                }
+            } else {
+                break;
+            }
+        }
+    }
+
+    fn restart(&mut self, member: &Member) {
+        let (name, data) = (&member.name, &member.data);
+        let is_sentinel = self.group.kind == GroupKind::Sentinels;
+        let is_only_copy =
+            member.is_primary() && !is_sentinel && (!self.group.is_cluster() || member.has_slots());
+        let loses_data = is_only_copy && data.has_keys && !data.survives_restart;
+        if loses_data && self.group.replicas_of(name).next().is_some() {
+            self.block(name, Blocker::NoSuccessor);
+        }
+        let downtime = Warning::new(Risk::Downtime, "no other server takes its clients while it restarts");
+        let loss = Warning::new(Risk::DataLoss, "it comes back without its keys");
+        let siblings = member.primary().map(|primary| self.group.replicas_of(primary).count());
+        let refusal = siblings.filter(|count| *count <= member.min_replicas as usize).map(|_| {
+            Warning::new(
+                Risk::Downtime,
+                "with `min-replicas-to-write`, the primary refuses writes while a replica restarts",
+            )
+        });
+        let requires =
+            if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group.health() };
+        let phase = if is_sentinel { Phase::RestartSentinels } else { Phase::Restart };
+        // Clients of memcached treat a missing server as a miss.
+        let has_downtime = is_only_copy && self.group.kind != GroupKind::Memcached;
+        self.add(phase, [name], Operation::Restart(member.work.restart.clone()))
+            .requires(requires)
+            .until(&[Condition::Responds])
+            .risks(member.work.restart_risks.clone())
+            .risks(has_downtime.then_some(downtime))
+            .risks(refusal)
+            .risks(loses_data.then_some(loss));
+        self.simulate(name, |member| {
+            member.work.restart.clear();
+            member.priority = member.wanted_priority;
+        });
+    }
+
+    pub(super) fn successor(&self, primary: &str) -> Option<String> {
+        self.group.successor(primary).map(|member| member.name.clone())
+    }
+
+    pub(super) fn fail_over(&mut self, to: &str) {
+        let primary = self.group.member(to).and_then(|to| self.group.member(to.primary()?)).cloned();
+        if let Some(primary) = primary {
+            self.switch_over(Phase::Restart, &primary, to, false);
+        }
+    }
+
+    pub(super) fn switch_over(&mut self, phase: Phase, primary: &Member, to: &str, is_temporary: bool) {
+        let (from, health) = (&primary.name, self.group.health());
+        let (is_watched, is_cluster) = (!self.group.watchers.is_empty(), self.group.is_cluster());
+        // If we are interrupted, Sentinel finishes the switchover by itself. It must then choose the same server.
+        for replica in
+            self.members(|member| is_watched && member.primary() == Some(from) && member.is_running())
+        {
+            if (replica.name == to) != (replica.priority == 1) {
+                let priority = if replica.name == to { 1 } else { 2 };
+                self.add_disruptive(phase, &replica.name, Operation::SetPriority(priority));
+                self.simulate(&replica.name, |member| member.priority = priority);
+            }
+        }
+        let is_return = self.group.replaced_by(primary).is_some_and(|original| original.name == to);
+        let is_requested = matches!(self.goal, super::Goal::Failover { .. });
+        let downtime =
+            format!("without Sentinel, clients that write to {from} get errors while it is a replica");
+        let loss = "Redis 6.0 cannot hand over its role, so the writes of the last moment may be lost";
+        self.add_disruptive(phase, to, Operation::SwitchOver { from: from.clone(), is_temporary })
+            .requires(if is_watched { &[Condition::Preferred] } else { &[] })
+            .until(&[Condition::Primary])
+            .until(&health[1..])
+            .risks(
+                (!is_watched && !is_cluster && !is_return && !is_requested)
+                    .then(|| Warning::new(Risk::Downtime, downtime)),
+            )
+            .risks((!is_cluster && !primary.can_hand_over).then(|| Warning::new(Risk::DataLoss, loss)));
+
+        let followers = self.names(|member| member.primary() == Some(from) || member.name == *from);
+        for name in &followers {
+            self.simulate_replica(name, to);
+        }
+        let (mut slots, marker) = (None, self.group.stand_in_priority(from));
+        self.simulate(from, |member| {
+            slots = member.cluster.as_mut().map(|cluster| std::mem::take(&mut cluster.slots));
+        });
+        self.simulate(to, |member| {
+            (member.role, member.data) = (Role::Primary, primary.data.clone());
+            member.priority = if is_temporary { marker } else { member.priority };
+            if let Some((cluster, slots)) = member.cluster.as_mut().zip(slots) {
+                cluster.slots = slots;
+            }
+        });
+    }
+
+    /// Last, because switchovers change priorities.
+    pub(super) fn restore_priorities(&mut self) {
+        for member in self.members(|member| {
+            member.is_declared && member.is_running() && member.priority != member.wanted_priority
+        }) {
+            let is_ours = matches!(member.priority, 1 | 2 | STAND_IN_PRIORITY..);
+            if is_ours || (member.is_selected && *self.goal == super::Goal::Everything) {
+                self.add(Phase::Finish, [member.name], Operation::SetPriority(member.wanted_priority));
+            }
+        }
+    }
+}

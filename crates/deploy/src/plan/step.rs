@@ -1,0 +1,198 @@
+//! The steps of a plan.
+
+use cachewright_model::Slots;
+use cachewright_servers::catalog::Release;
+
+use super::condition::Condition;
+use super::work::{RestartReason, Update};
+use crate::change::{Risk, Subject};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Step {
+    pub group: String,
+    /// The members that it acts on. For [`Operation::Monitor`] and [`Operation::ResetSentinel`], the watchers.
+    pub nodes: Vec<String>,
+    pub operation: Operation,
+    /// What must hold before it starts.
+    pub requires: Vec<Condition>,
+    /// What must hold before it is done.
+    pub until: Vec<Condition>,
+    pub risks: Vec<Warning>,
+    pub(super) phase: Phase,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Operation {
+    /// Something that a person must do first.
+    Manual(Blocker),
+    /// Nothing can be planned until the conditions hold.
+    Wait,
+    /// Installs the rendered files, the unit and the secrets.
+    Install,
+    /// Changes running servers, in a way that survives a restart.
+    Configure(Vec<Update>),
+    SetPriority(u32),
+    Start,
+    Restart(Vec<RestartReason>),
+    /// Stops a server and removes its unit and rendered files, but not its data.
+    Remove,
+    /// Makes the node the primary. A temporary one hands the role back after `from` has restarted.
+    SwitchOver {
+        from: String,
+        is_temporary: bool,
+    },
+    /// Finishes a switchover that the servers have made, but the sentinels have not.
+    Announce,
+    /// Finishes a switchover that left no primary.
+    Promote,
+    Replicate {
+        primary: String,
+    },
+    /// Writes the current role to the working file.
+    SaveRole,
+    Monitor {
+        primary: String,
+    },
+    ResetSentinel,
+    Meet,
+    AssignSlots(Slots),
+    /// Moves slots to the node, with their keys.
+    MoveSlots {
+        from: String,
+        slots: Slots,
+    },
+    /// Turns a replica into an empty primary outside the cluster.
+    Detach,
+    Forget,
+}
+
+impl Operation {
+    pub fn name(&self) -> &'static str {
+        self.into()
+    }
+}
+
+/// A harm that a step may do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Warning {
+    pub risk: Risk,
+    pub reason: String,
+}
+
+impl Warning {
+    pub(super) fn new(risk: Risk, reason: impl Into<String>) -> Self {
+        Warning { risk, reason: reason.into() }
+    }
+}
+
+/// Why `apply` cannot go on by itself, and the way out.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Blocker {
+    #[error("cannot read its {0}: declare a user with `~* +@all`, and do not disable CONFIG or ACL")]
+    Unreadable(Subject),
+    #[error("{to} cannot load the data of {from}: set up a new deployment, and copy the keys")]
+    IncompatibleData { from: Release, to: Release },
+    #[error("cluster mode cannot be turned on or off: set up a new deployment, and copy the keys")]
+    ClusterMode,
+    #[error("all servers must change `{0}` together: follow `cachewright explain rollout#moving-to-tls`")]
+    InterNodeTls(String),
+    #[error(
+        "the spec changes how the servers and sentinels log in to each other: apply it to all of them, without a selector"
+    )]
+    PartialLoginChange,
+    #[error("a process that systemd does not manage has its port: stop that process")]
+    UnmanagedProcess,
+    #[error(
+        "{0} uses the same data directory on another port: follow `cachewright explain rollout#changing-addresses-or-ports`"
+    )]
+    SharedDataDir(String),
+    #[error(
+        "it is a replica, but the spec has it standalone: send it `REPLICAOF NO ONE` once it has the data that you want"
+    )]
+    UnexpectedReplica,
+    #[error(
+        "both it and {0} are primaries with keys: save what you need from one of them, then make it a replica of the other"
+    )]
+    TwoPrimaries(String),
+    #[error(
+        "it would start as a second primary beside {0}: rename its data directory, so that it starts as an empty replica"
+    )]
+    ReplacedPrimary(String),
+    #[error("its replicas could not copy the data of the new version: select them too")]
+    ReplicasFirst,
+    #[error(
+        "`apply` cannot find it, because its host has left the spec: keep that in `[hosts]` for one more run"
+    )]
+    HostRemoved,
+    #[error(
+        "no server is the primary: start the old one, or send `REPLICAOF NO ONE` to the replica with the highest `master_repl_offset`"
+    )]
+    NoPrimary,
+    #[error("no replica can take over: give one a `replica-priority` above 0")]
+    NoSuccessor,
+    #[error(
+        "it has keys, slots or peers of another cluster: use another port and data directory for this node"
+    )]
+    ForeignCluster,
+    #[error(
+        "no server has the slots {0}, although the cluster has keys: start the server that had them, or accept the loss with `CLUSTER ADDSLOTS` on this node"
+    )]
+    LostSlots(Slots),
+    #[error(
+        "it is down and still has slots: start it, or send `CLUSTER FAILOVER FORCE` to one of its replicas"
+    )]
+    SlotsOnStoppedNode,
+}
+
+/// All groups finish one phase before any starts the next. Servers thus accept a new password before their replicas and
+/// sentinels use it, and refuse the old one only afterwards.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Blocked,
+    Settle,
+    Repair,
+    /// Before `Install`, which overwrites the passwords that we can still log in with.
+    Grant,
+    Install,
+    Configure,
+    Start,
+    Join,
+    StartSentinels,
+    Monitor,
+    RestartSentinels,
+    Revoke,
+    /// Before `Reshape`, because an old version may be unable to load keys from a new one.
+    Restart,
+    Reshape,
+    Remove,
+    Forget,
+    Finish,
+}
+
+impl Step {
+    pub(super) fn requires(&mut self, conditions: &[Condition]) -> &mut Self {
+        self.requires.extend(conditions);
+        self
+    }
+
+    pub(super) fn until(&mut self, conditions: &[Condition]) -> &mut Self {
+        self.until.extend(conditions);
+        self
+    }
+
+    pub(super) fn risks(&mut self, warnings: impl IntoIterator<Item = Warning>) -> &mut Self {
+        for warning in warnings {
+            if !self.risks.contains(&warning) {
+                self.risks.push(warning);
+            }
+        }
+        self
+    }
+
+    /// Whether it restarts or stops a server, changes a primary or moves data.
+    pub(crate) fn is_disruptive(&self) -> bool {
+        use Operation::{Detach, MoveSlots, Remove, Restart, SwitchOver};
+        matches!(self.operation, Restart(_) | Remove | SwitchOver { .. } | MoveSlots { .. } | Detach)
+    }
+}

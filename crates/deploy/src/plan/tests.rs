@@ -1,0 +1,311 @@
+//! States that are hard to reach or to hold on real servers. `tests/servers/apply` covers the rest.
+
+use cachewright_model::{SLOT_COUNT, Slots};
+
+use super::group::{ClusterState, Data, DeclaredShard, PeerView, SentinelView, Watcher};
+use super::*;
+use crate::change::Risk;
+
+const PRIORITY: u32 = 100;
+
+fn primary(name: &str) -> Member {
+    Member {
+        name: name.to_owned(),
+        is_declared: true,
+        is_selected: true,
+        has_unit: true,
+        priority: PRIORITY,
+        wanted_priority: PRIORITY,
+        can_hand_over: true,
+        data: Data { has_keys: true, history: vec!["first".to_owned()], ..Data::default() },
+        ..Member::default()
+    }
+}
+
+fn follows(primary: &str) -> Role {
+    Role::Replica { primary: Some(primary.to_owned()), link: Link::Up }
+}
+
+fn replica(name: &str, of: &str) -> Member {
+    Member { role: follows(of), ..primary(name) }
+}
+
+/// `a` with the replicas `b` and `c`.
+fn replicated() -> Group {
+    Group {
+        name: "cache".to_owned(),
+        kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
+        members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
+        watchers: Vec::new(),
+    }
+}
+
+/// Adds three sentinels that know the current state.
+fn watched(mut group: Group) -> Group {
+    let replicas = group.replicas_of("a").map(|member| (member.name.clone(), member.priority)).collect();
+    let view = SentinelView {
+        primary: Some("a".to_owned()),
+        reaches_primary: true,
+        replicas,
+        peers: 2,
+        has_quorum: true,
+        has_stale: false,
+    };
+    let watcher = |name: &str| Watcher {
+        name: name.to_owned(),
+        is_selected: true,
+        view: Some(view.clone()),
+        ..Watcher::default()
+    };
+    group.watchers = ["s1", "s2", "s3"].map(watcher).into();
+    group
+}
+
+fn slots(range: std::ops::Range<u16>) -> Slots {
+    range.collect()
+}
+
+/// Primaries that know each other, each with the slots that it has and those that it should have.
+fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
+    let peer = |slots: &Slots| PeerView { slots: slots.clone(), is_reachable: true, ..PeerView::default() };
+    let view = (1..)
+        .zip(shards)
+        .map(|(epoch, (name, has, _))| ((*name).to_owned(), PeerView { epoch, ..peer(has) }));
+    let member = |(name, has, _): &(&str, Slots, Slots)| Member {
+        cluster: Some(ClusterState {
+            id: (*name).to_owned(),
+            is_ok: true,
+            slots: has.clone(),
+            open_slots: Vec::new(),
+            view: view.clone().collect(),
+        }),
+        ..primary(name)
+    };
+    let shard = |(name, _, wanted): &(&str, Slots, Slots)| DeclaredShard {
+        members: vec![(*name).to_owned()],
+        slots: wanted.clone(),
+    };
+    let kind = GroupKind::Cluster(shards.iter().map(shard).collect());
+    Group { kind, members: shards.iter().map(member).collect(), ..replicated() }
+}
+
+fn needing_restart(mut group: Group) -> Group {
+    group.members.iter_mut().for_each(|member| member.work.restart.push(RestartReason::Startup));
+    group
+}
+
+fn steps(group: &Group) -> Vec<Step> {
+    plan(std::slice::from_ref(group), &Goal::Everything)
+}
+
+/// The operation, nodes and risks of each step.
+fn outline(group: &Group) -> Vec<String> {
+    let line = |step: &Step| {
+        let risks = step.risks.iter().map(|warning| format!("!{}", warning.risk));
+        [step.operation.name().to_owned(), step.nodes.join(",")]
+            .into_iter()
+            .chain(risks)
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    steps(group).iter().map(line).collect()
+}
+
+fn first_operation(group: &Group) -> Operation {
+    steps(group).remove(0).operation
+}
+
+#[test]
+fn healthy_groups_need_nothing() {
+    let whole = slots(0..SLOT_COUNT);
+    for group in [replicated(), watched(replicated()), cluster(&[("a", whole.clone(), whole)])] {
+        assert_eq!((steps(&group), group.check(group.health(), &[])), (Vec::new(), Ok(())));
+    }
+}
+
+#[test]
+fn with_sentinel_the_successor_is_pinned_before_the_switchover() {
+    let group = needing_restart(watched(replicated()));
+    assert_eq!(
+        outline(&group),
+        ["restart b", "restart c", "set-priority b", "switch-over b", "restart a", "set-priority b"]
+    );
+    let switchover = &steps(&group)[3];
+    assert_eq!(switchover.requires, [Condition::Synchronized, Condition::Monitored, Condition::Preferred]);
+    assert!(group.check(&[Condition::Preferred], &switchover.nodes).is_err());
+}
+
+#[test]
+fn without_sentinel_the_primary_gets_its_role_back_even_after_an_interruption() {
+    let mut group = needing_restart(replicated());
+    let rest = ["restart a", "switch-over a", "set-priority b"];
+    let mut full = outline(&group);
+    full.retain(|line| !line.starts_with("replicate"));
+    assert_eq!(full, [&["restart b", "restart c", "switch-over b !downtime"][..], &rest].concat());
+
+    let stand_in = Member { priority: group.stand_in_priority("a"), ..primary("b") };
+    group.members[0].role = follows("b");
+    group.members.splice(1.., [stand_in, replica("c", "b")]);
+    assert_eq!(outline(&group), rest);
+}
+
+#[test]
+fn a_switchover_that_the_sentinels_missed_is_announced() {
+    let mut group = replicated();
+    group.members[1].priority = 1;
+    group = watched(group);
+    (group.members[0].role, group.members[1].role) = (follows("b"), Role::Primary);
+    assert_eq!(outline(&group), ["announce b", "replicate c", "set-priority b"]);
+}
+
+#[test]
+fn replicas_of_each_other_promote_the_one_with_more_data() {
+    let mut group = replicated();
+    group.members[0].role = follows("b");
+    group.members[0].data.offset = 10;
+    assert_eq!(outline(&group), ["promote a"]);
+}
+
+#[test]
+fn no_primary_is_chosen_over_another_with_keys() {
+    let mut group = replicated();
+    group.members[2].role = Role::Primary;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::TwoPrimaries("a".to_owned())));
+    group.members[2].data.has_keys = false;
+    assert_eq!(outline(&group), ["replicate c"]);
+}
+
+#[test]
+fn a_replica_with_foreign_keys_is_a_risk() {
+    let mut group = replicated();
+    group.members[2].role = Role::Replica { primary: None, link: Link::Up };
+    group.members[2].data.history = vec!["other".to_owned()];
+    assert_eq!(outline(&group), ["replicate c !data-loss"]);
+}
+
+#[test]
+fn the_only_copy_is_not_restarted_while_replicas_would_follow_it() {
+    let mut group = needing_restart(watched(replicated()));
+    for replica in &mut group.members[1..] {
+        (replica.priority, replica.wanted_priority) = (0, 0);
+    }
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoSuccessor));
+}
+
+#[test]
+fn disruptive_steps_need_a_healthy_group() {
+    type Fault = fn(&mut Group);
+    let faults: [(Fault, Problem); 5] = [
+        (|group| group.members[2].data.cannot_save = true, Problem::CannotSave),
+        (|group| group.members[0].data.is_rewriting_aof = true, Problem::RewritingAof),
+        (
+            |group| {
+                group.members[2].role = Role::Replica { primary: Some("a".to_owned()), link: Link::Syncing }
+            },
+            Problem::Syncing,
+        ),
+        (|group| group.watchers[1].status = Status::Stopped, Problem::Stopped),
+        (|group| group.watchers[2].view.as_mut().unwrap().has_quorum = false, Problem::NoQuorum),
+    ];
+    for (fault, problem) in faults {
+        let mut group = needing_restart(watched(replicated()));
+        fault(&mut group);
+        for step in steps(&group).iter().filter(|step| step.is_disruptive()) {
+            assert_eq!(group.check(&step.requires, &step.nodes).unwrap_err().problem, problem);
+        }
+    }
+}
+
+#[test]
+fn only_selected_nodes_restart() {
+    let mut group = needing_restart(replicated());
+    group.members[..2].iter_mut().for_each(|member| member.is_selected = false);
+    assert_eq!(outline(&group), ["restart c"]);
+}
+
+#[test]
+fn primaries_that_swap_all_slots_never_run_empty() {
+    let (low, high) = (slots(0..100), slots(100..SLOT_COUNT));
+    let group = cluster(&[("a", low.clone(), high.clone()), ("b", high.clone(), low.clone())]);
+    let mut counts = [low.iter().count(), high.iter().count()];
+    for step in steps(&group) {
+        let Operation::MoveSlots { from, slots } = step.operation else { panic!("{step:?}") };
+        let source = usize::from(from == "b");
+        counts[source] -= slots.iter().count();
+        counts[1 - source] += slots.iter().count();
+        assert!(counts[source] > 0);
+    }
+    assert_eq!(counts, [high.iter().count(), low.iter().count()]);
+}
+
+#[test]
+fn an_open_slot_is_finished_first() {
+    let (low, high) = (slots(0..100), slots(100..SLOT_COUNT));
+    let mut group = cluster(&[("a", low.clone(), low), ("b", high.clone(), high)]);
+    group.members[1].cluster.as_mut().unwrap().open_slots.push((7, false, Some("a".to_owned())));
+    assert_eq!(outline(&group), ["move-slots b", "move-slots a"]);
+}
+
+#[test]
+fn lost_slots_are_only_assigned_in_an_empty_cluster() {
+    let mut group = cluster(&[("a", slots(0..100), slots(0..SLOT_COUNT))]);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::LostSlots(slots(100..SLOT_COUNT))));
+    group.members[0].data.has_keys = false;
+    assert_eq!(outline(&group), ["assign-slots a"]);
+}
+
+#[test]
+fn keys_that_do_not_fit_are_a_risk() {
+    let mut group = cluster(&[
+        ("a", slots(0..SLOT_COUNT - 1), slots(0..8192)),
+        ("b", slots(SLOT_COUNT - 1..SLOT_COUNT), slots(8192..SLOT_COUNT)),
+    ]);
+    group.members[0].data.dataset_size = 100 << 20;
+    group.members[1].data.memory_limit = 40 << 20;
+    assert_eq!(steps(&group)[0].risks[0].risk, Risk::Eviction);
+    group.members[1].data.memory_limit = 60 << 20;
+    assert_eq!(outline(&group), ["move-slots b"]);
+}
+
+#[test]
+fn a_stopped_primary_may_have_less_than_its_replicas() {
+    let mut group = watched(replicated());
+    group.members[0].status = Status::Stopped;
+    assert_eq!(outline(&group), ["start a !data-loss"]);
+}
+
+#[test]
+fn new_files_for_a_stopped_server_are_a_risk_if_it_has_data() {
+    let mut group = replicated();
+    (group.members[2].status, group.members[2].work.needs_install) = (Status::Stopped, true);
+    assert_eq!(outline(&group), ["install c !unchecked", "start c"]);
+    group.members[2].data.has_keys = false;
+    assert_eq!(outline(&group), ["install c", "start c"]);
+}
+
+#[test]
+fn a_replaced_primary_only_starts_without_its_data() {
+    let mut group = replicated();
+    (group.members[0].status, group.members[1].role) = (Status::Stopped, Role::Primary);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplacedPrimary("b".to_owned())));
+    group.members[0].data.has_keys = false;
+    assert_eq!(outline(&group), ["replicate c", "start a"]);
+}
+
+#[test]
+fn restarting_a_required_replica_is_downtime() {
+    let mut group = replicated();
+    group.members[2].work.restart.push(RestartReason::Startup);
+    for (min_replicas, expected) in [(1, "restart c"), (2, "restart c !downtime")] {
+        group.members[2].min_replicas = min_replicas;
+        assert_eq!(outline(&group), [expected]);
+    }
+}
+
+#[test]
+fn a_primary_is_not_upgraded_ahead_of_its_replicas() {
+    let mut group = needing_restart(replicated());
+    group.members[0].work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));
+    group.members[2].is_selected = false;
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::ReplicasFirst));
+}

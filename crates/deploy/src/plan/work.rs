@@ -1,0 +1,257 @@
+//! Sorts the differences of one node into live updates and reasons for a restart.
+
+use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_servers::catalog::{Release, minor};
+
+use super::step::{Blocker, Phase, Warning};
+use crate::change::{
+    Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
+};
+
+const PERSISTENCE: [&str; 2] = ["appendonly", "save"];
+
+/// What a node needs in order to match the spec.
+#[derive(Debug, Clone, Default)]
+pub struct Work {
+    pub needs_install: bool,
+    pub updates: Vec<Update>,
+    pub restart: Vec<RestartReason>,
+    pub restart_risks: Vec<Warning>,
+    pub blockers: Vec<Blocker>,
+}
+
+/// A change to a running server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Update {
+    pub subject: Subject,
+    /// The new value of a setting.
+    pub value: Option<String>,
+    pub commands: Vec<ServerCommand>,
+    pub(super) phase: Phase,
+    pub(super) risk: Option<Warning>,
+    /// Whether it affects how servers and sentinels log in to each other.
+    pub(super) is_internal_login: bool,
+    /// Whether it cannot be left to a restart.
+    is_urgent: bool,
+    /// Whether the default user needs no password afterwards.
+    removes_login: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RestartReason {
+    #[error("{0}")]
+    Changed(Subject),
+    #[error("{from} → {to}")]
+    Version { from: Release, to: Release },
+    /// The stamp of the running process is not that of the spec.
+    #[error("its program, user or startup options")]
+    Startup,
+    #[error("new secrets")]
+    Secrets,
+    /// Holds the unit that runs it now.
+    #[error("the takeover from {0}")]
+    Takeover(String),
+}
+
+/// What the differences of a node do not show.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Circumstances {
+    pub(super) restart: Vec<RestartReason>,
+    /// Whether its process may open too few files for the `maxclients` of the spec.
+    pub(super) lacks_open_files: bool,
+    /// Whether the default user already accepts the `requirepass` of the spec.
+    pub(super) accepts_requirepass: bool,
+    /// Whether it has data files, or gets them from other servers.
+    pub(super) loads_data: bool,
+}
+
+impl Work {
+    pub(super) fn new(model: &Model, node: &AnyNode<'_>, changes: &[Change], known: Circumstances) -> Self {
+        let mut work = Work::default();
+        let mut changes: Vec<&Change> = changes.iter().collect();
+        changes.sort_by_key(|change| apply_rank(change));
+        for change in changes {
+            work.add(model, node, change, &known);
+        }
+        for reason in known.restart {
+            work.add_restart(reason, known.loads_data);
+        }
+        if !work.restart.is_empty() {
+            work.defer_to_restart();
+        }
+        work
+    }
+
+    fn add(&mut self, model: &Model, node: &AnyNode<'_>, change: &Change, known: &Circumstances) {
+        let subject = &change.subject;
+        // Such as a `maxclients` that the server has lowered. A restart would not change it.
+        if change.class == ChangeClass::Expected && !known.lacks_open_files {
+            return;
+        }
+        let setting = if let Subject::Setting(name) = subject { name.as_str() } else { "" };
+        let (commands, mut risk) = match &change.action {
+            Some(Action::Commands(commands)) => (commands.clone(), None),
+            Some(Action::Risky { kind, risk, commands, .. }) => {
+                (commands.clone(), kind.map(|kind| Warning::new(kind, format!("{subject}: {risk}"))))
+            }
+            Some(Action::Restart) => (Vec::new(), None),
+            _ => return,
+        };
+        let is_internal_user =
+            matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
+        let is_default_user = subject.name() == Some("default") || setting == "requirepass";
+        let is_derived = matches!(node, AnyNode::Server(deployment, _)
+            if deployment.users.iter().any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some()));
+        // The phases keep replicas and sentinels logged in. A user that the spec declares may have other clients.
+        risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
+        let phase = match (subject, &change.action) {
+            (Subject::User(_), Some(Action::Commands(_))) => Phase::Grant,
+            (Subject::User(_), _) => Phase::Revoke,
+            _ if setting == "requirepass" => Phase::Revoke,
+            _ => Phase::Configure,
+        };
+        let needs_restart = match (node, setting) {
+            // The planner has steps of its own for these.
+            (_, "replica-priority") => return,
+            (AnyNode::Sentinel(..), _)
+                if commands.iter().any(|command| command.name() == "SENTINEL MONITOR") =>
+            {
+                return;
+            }
+            (AnyNode::Server(..), "cluster-enabled") => return self.blockers.push(Blocker::ClusterMode),
+            (AnyNode::Server(deployment, _), "tls-cluster" | "tls-replication")
+                if deployment.nodes.len() > 1 && is_used_between_nodes(&deployment.topology, setting) =>
+            {
+                return self.blockers.push(Blocker::InterNodeTls(setting.to_owned()));
+            }
+            // A sentinel reports only some of its settings, and has no clients to lose.
+            (AnyNode::Sentinel(..), _) | (_, "port" | "tls-port") => true,
+            (_, "maxclients") if known.lacks_open_files => true,
+            _ => commands.is_empty(),
+        };
+        if needs_restart {
+            self.restart.push(RestartReason::Changed(subject.clone()));
+            return self.restart_risks.extend(risk);
+        }
+        let value = match &change.wanted {
+            ComparedValue::Text(_) if !setting.is_empty() => Some(change.wanted.to_string()),
+            _ => None,
+        };
+        let is_internal_login =
+            is_internal_user || setting == "requirepass" || REPLICATION_LOGIN.contains(&setting);
+        let is_new_login = change.live == ComparedValue::Absent || change.wanted == ComparedValue::Secret;
+        let is_urgent = phase == Phase::Grant && is_new_login
+            || REPLICATION_LOGIN.contains(&setting)
+            || PERSISTENCE.contains(&setting);
+        let removes_login =
+            is_default_user && risk.as_ref().is_some_and(|warning| warning.risk == Risk::Exposure);
+        let update = Update {
+            subject: subject.clone(),
+            value,
+            commands,
+            phase,
+            risk,
+            is_internal_login,
+            is_urgent,
+            removes_login,
+        };
+        if setting == "requirepass" && change.live == ComparedValue::Secret && !known.accepts_requirepass {
+            self.updates.extend(update.as_additional_password());
+        }
+        self.updates.push(update);
+    }
+
+    fn add_restart(&mut self, reason: RestartReason, loads_data: bool) {
+        match &reason {
+            RestartReason::Version { from, to } if loads_data => {
+                let facts = |release: &Release| minor(release.engine, release.versions.first);
+                match facts(from).zip(facts(to)) {
+                    Some((old, new)) if !new.can_load_data_from(old) => {
+                        self.blockers.push(Blocker::IncompatibleData { from: *from, to: *to });
+                    }
+                    Some((old, new)) if !old.can_load_data_from(new) => {
+                        let reason = format!(
+                            "{from} cannot load what {to} writes: to be able to go back, copy the data first"
+                        );
+                        self.restart_risks.push(Warning::new(Risk::Irreversible, reason));
+                    }
+                    _ => {}
+                }
+            }
+            RestartReason::Takeover(unit) => {
+                self.restart_risks
+                    .push(Warning::new(Risk::Takeover, format!("{unit} is stopped and disabled")));
+            }
+            // Any other reason explains it.
+            RestartReason::Startup if !self.restart.is_empty() => return,
+            _ => {}
+        }
+        self.restart.push(reason);
+    }
+
+    /// Keeps only the updates that must come before a restart. The running version may refuse the others.
+    fn defer_to_restart(&mut self) {
+        // Restarted replicas no longer log in, so their primary must not ask for it.
+        for update in self.updates.iter_mut().filter(|update| update.removes_login) {
+            (update.phase, update.is_urgent) = (Phase::Grant, true);
+        }
+        let (urgent, deferred): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.updates).into_iter().partition(|update| update.is_urgent);
+        self.restart_risks.extend(deferred.into_iter().filter_map(|update| update.risk));
+        self.updates = urgent;
+    }
+
+    /// Whether the server gets the persistence of the spec before it restarts.
+    pub(super) fn changes_persistence(&self) -> bool {
+        self.updates.iter().any(|update| matches!(&update.subject, Subject::Setting(name) if PERSISTENCE.contains(&name.as_str())))
+    }
+}
+
+impl Update {
+    /// Turns `CONFIG SET requirepass` into an update that keeps the old password.
+    fn as_additional_password(&self) -> Option<Update> {
+        let password = self.commands.first()?.password.as_ref()?;
+        Some(Update {
+            subject: Subject::Password("default".to_owned()),
+            commands: vec![
+                ServerCommand::new(["ACL", "SETUSER", "default"]).password(">", &password.reference),
+            ],
+            phase: Phase::Grant,
+            risk: None,
+            is_urgent: true,
+            ..self.clone()
+        })
+    }
+
+    pub(crate) fn is_revocation(&self) -> bool {
+        self.phase == Phase::Revoke
+    }
+}
+
+pub(super) fn saves_data(node: &AnyNode<'_>) -> bool {
+    let config = node.config().filter(|_| matches!(node, AnyNode::Server(..)));
+    config.is_some_and(|config| {
+        config.saves_snapshots() && !config.has_flag("shutdown-on-sigterm", "nosave")
+            || config.bool_equals("appendonly", true)
+    })
+}
+
+fn is_used_between_nodes(topology: &Topology, setting: &str) -> bool {
+    match topology {
+        Topology::Standalone => false,
+        Topology::Cluster { .. } => true,
+        Topology::Replicated { .. } | Topology::Sentinel { .. } => setting == "tls-replication",
+    }
+}
+
+/// The users that replicas and sentinels log in as.
+fn internal_users<'m>(model: &'m Model, node: &AnyNode<'m>) -> impl Iterator<Item = &'m str> {
+    let logins = match node {
+        AnyNode::Server(deployment, _) => [
+            deployment.replication.as_ref(),
+            model.sentinels_of(deployment).and_then(|set| set.auth.as_ref()),
+        ],
+        _ => [None, None],
+    };
+    logins.into_iter().flatten().map(|login| login.user.as_ref().map_or("default", |user| user.as_str()))
+}

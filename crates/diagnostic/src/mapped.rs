@@ -1,0 +1,280 @@
+//! Text that remembers where each part of it was written.
+//!
+//! A setting can pass through a YAML scalar, a variable and a shell script before a server reads it. Readers slice and
+//! concatenate [`MappedText`] along the way, so that a diagnostic still points at the user's line.
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::{Sources, Span};
+
+/// What may be done with a piece of text, from least to most restricted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Provenance {
+    /// Exactly the bytes at its span, so a fix can edit them.
+    Verbatim,
+    /// Follows from what is at its span: an escape sequence, or a default of the image named there.
+    Derived,
+    /// From an env file or a Secret. It is checked, but never printed.
+    Confidential,
+    /// Only known at run time. The text is a placeholder, `${NAME}`.
+    Unknown,
+}
+
+#[derive(Debug, Clone)]
+struct Segment {
+    range: Range<usize>,
+    /// Always in a real file.
+    origin: Span,
+    provenance: Provenance,
+}
+
+/// A string with a source map. Cheap to clone, and dereferences to `str`.
+#[derive(Clone, Default)]
+pub struct MappedText {
+    text: Arc<String>,
+    /// Cover the text in order. Empty text has at most one, which gives it a location.
+    segments: Arc<Vec<Segment>>,
+}
+
+impl MappedText {
+    pub fn new(text: impl Into<String>, origin: Span, provenance: Provenance) -> Self {
+        let text = text.into();
+        let segment = Segment { range: 0..text.len(), origin, provenance };
+        MappedText { text: Arc::new(text), segments: Arc::new(vec![segment]) }
+    }
+
+    pub fn derived(text: impl Into<String>, origin: Span) -> Self {
+        Self::new(text, origin, Provenance::Derived)
+    }
+
+    /// A placeholder for the value of `name`. It is one word in every syntax.
+    pub fn unknown(name: &str, origin: Span) -> Self {
+        let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        Self::new(format!("${{{name}}}"), origin, Provenance::Unknown)
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    /// The bytes of the text and its source map.
+    pub fn heap_size(&self) -> usize {
+        self.len() + size_of_val(self.segments.as_slice())
+    }
+
+    /// The most restricted provenance of its parts.
+    pub fn provenance(&self) -> Provenance {
+        self.segments.iter().map(|segment| segment.provenance).max().unwrap_or(Provenance::Derived)
+    }
+
+    pub fn has(&self, provenance: Provenance) -> bool {
+        self.segments.iter().any(|segment| segment.provenance == provenance)
+    }
+
+    /// The text, unless a part of it is unknown.
+    pub fn known(&self) -> Option<&str> {
+        (!self.has(Provenance::Unknown)).then_some(self.as_str())
+    }
+
+    /// Each part with its own origin and provenance.
+    pub fn parts(&self) -> impl Iterator<Item = MappedText> {
+        self.segments
+            .iter()
+            .map(|part| Self::new(&self.text[part.range.clone()], part.origin, part.provenance))
+    }
+
+    /// Where it was written: the first part, and those that follow it closely in the same file.
+    pub fn span(&self) -> Span {
+        /// Enough for quotes, a line break and indentation between two parts.
+        const MAX_GAP_BYTES: u32 = 40;
+        let extend = |span: Span, next: Span| {
+            let follows =
+                next.source == span.source && (span.start..=span.end + MAX_GAP_BYTES).contains(&next.start);
+            if follows { Span { end: next.end.max(span.end), ..span } } else { span }
+        };
+        self.segments.iter().map(|segment| segment.origin).reduce(extend).unwrap_or_default()
+    }
+
+    pub fn push(&mut self, other: &MappedText) {
+        if self.is_empty() && !other.segments.is_empty() {
+            *self = other.clone();
+        } else if !other.is_empty() {
+            let (offset, segments) = (self.text.len(), Arc::make_mut(&mut self.segments));
+            for next in other.segments.iter() {
+                let range = next.range.start + offset..next.range.end + offset;
+                match segments.last_mut().filter(|last| last.is_continued_by(next)) {
+                    Some(last) => (last.range.end, last.origin.end) = (range.end, next.origin.end),
+                    None => segments.push(Segment { range, ..*next }),
+                }
+            }
+            Arc::make_mut(&mut self.text).push_str(other);
+        }
+    }
+
+    /// Appends generated punctuation, such as a separator. It is located at the end of the previous part.
+    pub fn push_str(&mut self, text: &str) {
+        let last = self.segments.last().map(|segment| segment.origin).unwrap_or_default();
+        self.push(&Self::derived(text, Span { start: last.end, ..last }));
+    }
+
+    /// A byte range, limited to the text and widened to character boundaries.
+    #[must_use]
+    pub fn slice(&self, range: Range<usize>) -> Self {
+        let start = self.text.floor_char_boundary(range.start);
+        let end = self.text.ceil_char_boundary(range.end).max(start);
+        let first = self.segments.partition_point(|segment| segment.range.end <= start);
+        let first = first.min(self.segments.len().saturating_sub(1));
+        let overlapping =
+            self.segments[first..].iter().take_while(|segment| segment.range.start < end.max(start + 1));
+        let segments = overlapping.map(|segment| segment.clip(start..end)).collect();
+        MappedText { text: Arc::new(self.text[start..end].to_owned()), segments: Arc::new(segments) }
+    }
+
+    /// Maps a `&str` that borrows from this text, such as a result of `trim` or `split`.
+    #[must_use]
+    pub fn slice_ref(&self, part: &str) -> Self {
+        match part.as_ptr().addr().checked_sub(self.text.as_ptr().addr()) {
+            Some(start) if start + part.len() <= self.len() => self.slice(start..start + part.len()),
+            _ => self.with_text(part),
+        }
+    }
+
+    /// Like [`str::split_once`].
+    pub fn split_pair(&self, separator: char) -> Option<(Self, Self)> {
+        self.split_once(separator).map(|(before, after)| (self.slice_ref(before), self.slice_ref(after)))
+    }
+
+    /// Text that was computed from this one. It stays confidential or unknown.
+    #[must_use]
+    pub fn with_text(&self, text: impl Into<String>) -> Self {
+        Self::new(text, self.span(), self.provenance().max(Provenance::Derived))
+    }
+
+    /// The same text, located at `origin`: a variable's value where it is used.
+    #[must_use]
+    pub fn located_at(&self, origin: Span) -> Self {
+        let relocate = |part: &Segment| Segment {
+            range: part.range.clone(),
+            origin,
+            provenance: part.provenance.max(Provenance::Derived),
+        };
+        MappedText {
+            text: self.text.clone(),
+            segments: Arc::new(self.segments.iter().map(relocate).collect()),
+        }
+    }
+
+    /// Maps `decoded`, which a parser got from this text by removing quotes, escapes, indentation or line breaks.
+    #[must_use]
+    pub fn align(&self, decoded: &str) -> Self {
+        /// Longer than any escape sequence.
+        const MAX_SKIPPED_BYTES: usize = 16;
+        let (mut aligned, mut position, mut rest) = (self.with_text(""), 0, decoded);
+        while let Some(next) = rest.chars().next() {
+            let written = &self.text[position..];
+            let equal = written.chars().zip(rest.chars()).take_while(|(a, b)| a == b);
+            let length: usize = equal.map(|(c, _)| c.len_utf8()).sum();
+            if length > 0 {
+                aligned.push(&self.slice(position..position + length));
+                (position, rest) = (position + length, &rest[length..]);
+                continue;
+            }
+            let indent = written.len() - written.trim_start().len();
+            let nearby = &written[..written.floor_char_boundary(indent + MAX_SKIPPED_BYTES)];
+            // Whitespace that differs was folded or escaped, so the next occurrence is another one.
+            if let Some(skipped) = nearby.find(next).filter(|_| !next.is_whitespace()) {
+                position += skipped;
+                continue;
+            }
+            let escape = if written.starts_with('\\') { written.ceil_char_boundary(2) } else { indent };
+            aligned.push(&self.slice(position..position + escape.max(1)).with_text(next));
+            (position, rest) = (position + escape, &rest[next.len_utf8()..]);
+        }
+        aligned
+    }
+}
+
+impl Segment {
+    fn is_continued_by(&self, next: &Segment) -> bool {
+        let is_adjacent = self.origin.source == next.origin.source && self.origin.end == next.origin.start;
+        self.provenance == next.provenance
+            && if self.provenance == Provenance::Verbatim { is_adjacent } else { self.origin == next.origin }
+    }
+
+    /// The part within `window`, relative to the window's start.
+    fn clip(&self, window: Range<usize>) -> Segment {
+        let (start, end) = (self.range.start.max(window.start), self.range.end.min(window.end));
+        let in_file = |index: usize| self.origin.start as usize + index - self.range.start;
+        let origin = match self.provenance {
+            Provenance::Verbatim => Sources::span(self.origin.source, in_file(start)..in_file(end)),
+            _ => self.origin,
+        };
+        let provenance =
+            if start == end { self.provenance.min(Provenance::Derived) } else { self.provenance };
+        Segment { range: start - window.start..end - window.start, origin, provenance }
+    }
+}
+
+impl std::ops::Deref for MappedText {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.text
+    }
+}
+
+impl FromIterator<MappedText> for MappedText {
+    fn from_iter<I: IntoIterator<Item = MappedText>>(parts: I) -> Self {
+        let mut joined = MappedText::default();
+        parts.into_iter().for_each(|part| joined.push(&part));
+        joined
+    }
+}
+
+impl fmt::Debug for MappedText {
+    /// Omits the text, because it may contain a secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "MappedText({} bytes, {:?})", self.len(), self.provenance())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(text: &str) -> (Sources, MappedText) {
+        let mut sources = Sources::default();
+        let id = sources.add("a", text);
+        let mapped = sources.mapped_source(id);
+        (sources, mapped)
+    }
+
+    #[test]
+    fn decoded_words_point_at_what_was_written() {
+        for (written, decoded) in [
+            ("hz 10\n    notify ä\n", "hz 10\nnotify ä\n"),
+            ("hz 10\n    notify ä", "hz 10 notify ä"),
+            (r#""hz \"10\"\nnotify ä""#, "hz \"10\"\nnotify ä"),
+        ] {
+            let (sources, text) = file(written);
+            let aligned = text.align(decoded);
+            assert_eq!(aligned.as_str(), decoded);
+            for word in aligned.split([' ', '\n', '"']) {
+                assert!(
+                    word.is_empty() || sources.slice(aligned.slice_ref(word).span()) == word,
+                    "{written}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_placeholder_is_unknown() {
+        let (_, mut text) = file("hz ");
+        text.push(&MappedText::unknown("rate", text.span()));
+        assert_eq!((text.known(), text.slice(0..2).known()), (None, Some("hz")));
+        assert_eq!(text.slice(3..99).with_text("x").known(), None);
+    }
+}

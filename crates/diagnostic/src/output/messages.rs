@@ -1,0 +1,82 @@
+//! Diagnostics with their spans resolved and their secrets redacted, for formats that show no source excerpt.
+
+use std::collections::BTreeSet;
+
+use super::json::{self, CheckReport, DiagnosticJson};
+use super::{PrintOptions, human};
+use crate::{Level, Location, Rule};
+
+const MAX_LISTED_NODES: usize = 5;
+
+pub struct Message {
+    pub rule: &'static Rule,
+    pub level: Level,
+    pub nodes: Vec<String>,
+    /// False for a server that was analyzed without a spec.
+    pub has_file: bool,
+    pub fields: DiagnosticJson,
+    /// The title, then a line for each help and note.
+    pub text: String,
+}
+
+impl Message {
+    pub(crate) fn text_with_nodes(&self) -> String {
+        if self.nodes.is_empty() {
+            self.text.clone()
+        } else {
+            format!("{}: {}", list_nodes(&self.nodes), self.text)
+        }
+    }
+}
+
+/// One message for each diagnostic, in the same order.
+pub fn resolve(report: &CheckReport<'_>) -> Vec<Message> {
+    let options = PrintOptions { color: false, redact: report.redact };
+    let texts = human::texts_without_excerpts(report.diagnostics, report.sources, &options);
+    let parts = report.diagnostics.iter().zip(json::diagnostics(report)).zip(texts);
+    let messages = parts.map(|((diagnostic, fields), text)| Message {
+        rule: diagnostic.rule,
+        level: diagnostic.level,
+        nodes: diagnostic.nodes.clone(),
+        has_file: !matches!(diagnostic.location, Location::Server { .. }),
+        fields,
+        text,
+    });
+    messages.collect()
+}
+
+/// Removes duplicates, which occur when several specs extend the same layer.
+pub(crate) fn unique(messages: impl Iterator<Item = Message>) -> Vec<Message> {
+    let mut seen = BTreeSet::new();
+    let is_new = |Message { rule, level, nodes, fields, text, .. }: &Message| {
+        seen.insert((
+            *rule,
+            *level,
+            nodes.clone(),
+            fields.file.clone(),
+            fields.line,
+            fields.column,
+            text.clone(),
+        ))
+    };
+    messages.filter(is_new).collect()
+}
+
+pub fn list_nodes(nodes: &[String]) -> String {
+    match nodes.split_at(nodes.len().min(MAX_LISTED_NODES)) {
+        (listed, []) => listed.join(", "),
+        (listed, rest) => format!("{} and {} more", listed.join(", "), rest.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_node_lists_are_abbreviated() {
+        let nodes: Vec<String> = (0..7).map(|number| format!("n{number}")).collect();
+        assert_eq!(list_nodes(&nodes), "n0, n1, n2, n3, n4 and 2 more");
+        assert_eq!(list_nodes(&nodes[..2]), "n0, n1");
+    }
+}

@@ -1,0 +1,179 @@
+//! The declaration of a rule, and the registry of all rules.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::sync::LazyLock;
+
+use strum::{EnumString, IntoStaticStr, VariantArray};
+
+use super::Level;
+
+/// A kind of problem that cachewright reports. Rules compare and sort by name.
+pub struct Rule {
+    /// Kebab-case, as in messages and in `[lints]`.
+    pub name: &'static str,
+    pub group: RuleGroup,
+    /// The level of its diagnostics, unless `[lints]` sets another.
+    pub level: Level,
+    pub enabled: Enabled,
+    pub needs: Needs,
+    /// The text of `docs/rules/NAME.md`.
+    pub page: &'static str,
+}
+
+inventory::collect!(&'static Rule);
+
+/// Declares a `static` for a rule and adds it to [`Rule::all`]. Does not compile without the rule's page.
+#[macro_export]
+macro_rules! declare_rule {
+    ($static:ident, $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident, needs: $needs:ident) => {
+        #[allow(unreachable_pub)]
+        pub static $static: &$crate::Rule = &$crate::Rule {
+            name: $name,
+            group: $crate::RuleGroup::$group,
+            level: $crate::Level::$level,
+            enabled: $crate::Enabled::$enabled,
+            needs: $crate::Needs::$needs,
+            page: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rules/", $name, ".md")),
+        };
+        inventory::submit!($static);
+    };
+}
+
+impl Rule {
+    /// Every rule, sorted by name.
+    pub fn all() -> impl Iterator<Item = &'static Rule> + Clone {
+        static SORTED: LazyLock<Vec<&Rule>> = LazyLock::new(|| {
+            let mut rules: Vec<&Rule> = inventory::iter::<&Rule>().copied().collect();
+            rules.sort_unstable();
+            rules
+        });
+        SORTED.iter().copied()
+    }
+
+    /// The rules that `check` can report. Their pages have example specs.
+    pub fn offline() -> impl Iterator<Item = &'static Rule> + Clone {
+        Rule::all().filter(|rule| rule.needs != Needs::Measurements)
+    }
+
+    pub fn from_name(name: &str) -> Option<&'static Rule> {
+        Rule::all().find(|rule| rule.name == name)
+    }
+
+    /// Whether `[lints]` may change its level.
+    pub fn is_lint(&self) -> bool {
+        self.enabled != Enabled::Always
+    }
+
+    /// The first sentence of its page, without the period.
+    pub fn summary(&self) -> &'static str {
+        self.page.lines().nth(2).unwrap_or_default().trim_end_matches('.')
+    }
+}
+
+impl PartialEq for Rule {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Rule {}
+
+impl PartialOrd for Rule {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Rule {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.name.cmp(other.name)
+    }
+}
+
+impl fmt::Debug for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// Whether a rule is enabled by default, and whether `[lints]` can change that.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Enabled {
+    /// `[lints]` cannot change it: the spec does not compile, a server would not start, or it is the result of a
+    /// comparison.
+    Always,
+    /// On, unless `[lints]` allows it.
+    ByDefault,
+    /// Off, unless `[lints]` gives it a level.
+    OptIn,
+}
+
+/// The information that an input must provide for a rule to apply to it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Needs {
+    /// The settings and users of one server, as in a redis.conf.
+    Settings,
+    /// All nodes of a deployment and their roles.
+    Topology,
+    /// The server's environment: addresses, memory, CPUs, kernel settings, limits and the exact release.
+    Runtime,
+    /// What only a spec has, such as `purpose`, keyspaces, profiles and templates.
+    Spec,
+    /// The state of running servers: measured, or for `diff`, predicted from the old spec.
+    Measurements,
+}
+
+/// Groups of rules, in the order of the documentation. A group's name in `[lints]` sets the level of all its lints.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EnumString, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum RuleGroup {
+    /// The spec language: syntax, keys, types, names.
+    Language,
+    /// Directives and their values.
+    Settings,
+    /// Hosts, ports, shards, sentinels.
+    Topology,
+    /// Memory of servers and hosts, and what happens when a server is full.
+    Memory,
+    /// Data after a restart, a failover or a full disk.
+    Durability,
+    /// Secrets, and who can access what.
+    Security,
+    /// Users and their rules.
+    Acl,
+    /// What is stored, and who uses it.
+    Keyspaces,
+    /// Kernel, limits, timeouts, logs.
+    Operations,
+    /// Only for memcached.
+    Memcached,
+    /// Opinions that many good teams do not share: off unless `[lints]` turns them on.
+    Opinion,
+    /// The user's own templates and artifacts.
+    Templates,
+    /// Lint levels.
+    Lints,
+    /// What `analyze` finds broken on running servers.
+    Health,
+    /// What `analyze` recommends.
+    Tuning,
+    /// The results of `drift`.
+    Drift,
+    /// The results of `diff` and `upgrade`.
+    Diff,
+}
+
+impl RuleGroup {
+    pub fn iter() -> impl Iterator<Item = Self> {
+        Self::VARIANTS.iter().copied()
+    }
+
+    pub fn from_name(name: &str) -> Option<Self> {
+        name.parse().ok()
+    }
+
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+}

@@ -1,0 +1,357 @@
+//! Each command's steps in order, starting with [`compile`]: load, decode, lower, check, apply lint levels. Nothing here
+//! parses arguments or prints.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, Spanned, Syntax, builtin,
+};
+use cachewright_model::spec::{Date, FileReader, Layers, Spec, secrets};
+use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
+use cachewright_render::RenderError;
+use cachewright_servers::catalog::Release;
+
+use crate::{apply_lints, passwords, silence};
+
+/// The result of compiling a spec.
+#[derive(Debug, Default)]
+pub struct Compiled {
+    /// The files that the diagnostics point into.
+    pub sources: Sources,
+    /// What is wrong with it, in source order. Each cause appears once.
+    pub diagnostics: Diagnostics,
+    /// The model, as far as it could be resolved.
+    pub model: Option<Model>,
+    /// Whether the main file could not be read.
+    pub unreadable: bool,
+    /// The findings that a comment or `--allow` has silenced.
+    pub silenced: Diagnostics,
+    /// The existing servers that were checked. Empty for a spec.
+    pub servers: Vec<CheckedServer>,
+    /// The spans of passwords in the configuration of an existing server.
+    pub password_spans: Vec<Span>,
+}
+
+/// A row of the table that `check` ends with.
+#[derive(Debug, Clone)]
+pub struct CheckedServer {
+    pub name: Spanned<String>,
+    /// How many pods or containers run from this declaration.
+    pub copies: usize,
+    pub release: Release,
+    /// Whether neither the input nor `--version` states the release.
+    pub is_release_assumed: bool,
+    /// Whether it runs a fork such as `KeyDB`. Nothing is checked then, and `release` means nothing.
+    pub is_fork: bool,
+    pub unknowns: Vec<Unknown>,
+}
+
+impl Compiled {
+    /// The model, if there are no errors other than lints.
+    pub fn checked_model(&self) -> Option<Checked<Model>> {
+        Checked::new(self.model.clone()?, &self.diagnostics)
+    }
+
+    /// Takes the model out, without a copy, if there are no errors other than lints.
+    pub fn take_checked_model(&mut self) -> Option<Checked<Model>> {
+        Checked::new(self.model.take()?, &self.diagnostics)
+    }
+
+    /// Whether the file looks like a layer for other specs to extend: it has no deployments, lacks required keys, or
+    /// uses undefined names.
+    pub fn looks_like_layer(&self) -> bool {
+        let missing = [
+            builtin::MISSING_KEY,
+            builtin::UNSUPPORTED_FORMAT,
+            builtin::UNDEFINED_HOST,
+            builtin::UNDEFINED_PROFILE,
+            builtin::UNDEFINED_SENTINELS,
+            builtin::UNDEFINED_NODE,
+        ];
+        let Some(model) = &self.model else { return !self.unreadable };
+        let is_empty =
+            model.deployments.is_empty() && model.sentinels.is_empty() && model.memcached.is_empty();
+        is_empty || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
+    }
+
+    /// Renders custom templates in memory, without secrets, and adds their errors to the diagnostics.
+    pub fn check_custom_templates(&mut self) {
+        if self.model.as_ref().is_none_or(|model| model.templates.is_empty()) {
+            return;
+        }
+        let Some(checked) = self.checked_model() else { return };
+        let Err(errors) =
+            cachewright_render::render_all(&checked, &cachewright_render::RenderOptions::default())
+        else {
+            return;
+        };
+        let mut diagnostics = std::mem::take(&mut self.diagnostics);
+        diagnostics.append(template_diagnostics(&errors));
+        self.diagnostics = merge_duplicates(diagnostics);
+    }
+
+    /// The spans that reports must redact.
+    pub fn secret_spans(&self) -> Vec<Span> {
+        self.secret_spans_with(&Diagnostics::default())
+    }
+
+    /// The same as [`Compiled::secret_spans`], with those from additional diagnostics.
+    pub fn secret_spans_with(&self, extra: &Diagnostics) -> Vec<Span> {
+        let secret = |diagnostic: &Diagnostic| {
+            diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
+        };
+        let mut spans: Vec<Span> = self.diagnostics.iter().chain(extra.iter()).filter_map(secret).collect();
+        for span in &self.password_spans {
+            spans.extend(passwords::as_written(&self.sources.mapped(*span), &self.sources));
+        }
+        spans.extend(&self.sources.secret_spans);
+        let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
+        let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
+        let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
+        let marked = self.diagnostics.iter().chain(extra.iter()).flat_map(Diagnostic::spans);
+        let quoted: BTreeSet<_> = marked.map(|span| self.sources.resolve(span).source).collect();
+        for (id, source) in self.sources.with_ids() {
+            let is_template = templates.iter().any(|file| file.source == id);
+            if source.syntax != Syntax::Spec {
+                if source.is_mapped() || quoted.contains(&id) {
+                    spans.extend(passwords::in_source(id, &self.sources));
+                }
+            } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
+                spans.push(Sources::span(id, 0..source.text.len()));
+            } else if !is_template {
+                spans.extend(secrets::secret_spans_in_layer(id, source));
+            }
+        }
+        spans
+    }
+}
+
+/// The diagnostics for errors in custom templates and artifacts. Each cause appears once.
+pub fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
+    let diagnostics =
+        errors.iter().filter_map(|error| Some(error.diagnostic()?.clone().owned_by(&error.deployment)));
+    merge_duplicates(diagnostics.collect())
+}
+
+/// Compiles the spec at `path`; `today` decides which lint levels have expired.
+pub fn compile(path: &Path, reader: &dyn FileReader, today: Date) -> Compiled {
+    compile_modified(path, reader, today, |_| ())
+}
+
+/// Compiles the spec at `path` after applying `change` to its decoded form.
+pub fn compile_modified(
+    path: &Path,
+    reader: &dyn FileReader,
+    today: Date,
+    change: impl FnOnce(&mut Spec),
+) -> Compiled {
+    let mut diagnostics = Diagnostics::default();
+    let layers = spec::load(path, reader, &mut diagnostics);
+    compile_layers(layers, diagnostics, Some(reader), today, change)
+}
+
+/// Compiles merged layers. Without a reader, templates and facts files are not loaded.
+pub fn compile_layers(
+    mut layers: Layers,
+    mut diagnostics: Diagnostics,
+    reader: Option<&dyn FileReader>,
+    today: Date,
+    change: impl FnOnce(&mut Spec),
+) -> Compiled {
+    let model = lower_layers(&mut layers, reader, change, &mut diagnostics);
+    // The layers are no longer needed, and take a lot of memory for a large fleet.
+    drop(layers.root);
+    if let Some(model) = &model {
+        diagnostics.append(crate::check(model));
+        diagnostics.append(cachewright_render::check_templates(model));
+        apply_lints(model, today, &mut diagnostics);
+    }
+    let mut compiled = Compiled {
+        sources: layers.sources,
+        diagnostics,
+        model,
+        unreadable: layers.main_file_unreadable,
+        ..Compiled::default()
+    };
+    if !layers.is_imported {
+        silence::silence_in_spec(&mut compiled);
+    }
+    Compiled {
+        diagnostics: merge_duplicates(compiled.diagnostics),
+        silenced: merge_duplicates(compiled.silenced),
+        ..compiled
+    }
+}
+
+/// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one diagnostic
+/// that names them.
+pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
+    diagnostics.sort();
+    let mut kept: Vec<Diagnostic> = Vec::new();
+    let mut seen: BTreeMap<(&'static Rule, Location), usize> = BTreeMap::new();
+    let mut other_owners: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
+    for diagnostic in diagnostics {
+        let key = (diagnostic.rule, diagnostic.location.clone());
+        let has_position = !matches!(diagnostic.location, Location::Named(_));
+        match seen.get(&key).filter(|_| has_position) {
+            Some(first) if diagnostic.owner.is_some() && kept[*first].owner != diagnostic.owner => {
+                other_owners.entry(*first).or_default().extend(diagnostic.owner);
+            }
+            // Several keys can be missing at one span. Any other repetition has the same cause.
+            Some(first)
+                if diagnostic.rule == builtin::MISSING_KEY && kept[*first].title != diagnostic.title =>
+            {
+                kept.push(diagnostic);
+            }
+            Some(_) => {}
+            None => {
+                seen.entry(key).or_insert(kept.len());
+                kept.push(diagnostic);
+            }
+        }
+    }
+    for (index, mut deployments) in other_owners {
+        deployments.sort();
+        deployments.dedup();
+        let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
+        let note = format!("the same holds for {}", cachewright_diagnostic::quoted_list(&names));
+        kept[index].notes.push(note);
+    }
+    kept.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::output::PrintOptions;
+    use cachewright_render::{RenderOptions, render_all};
+
+    use super::*;
+    use crate::example::compile_example;
+    use crate::testing::check_standalone;
+
+    #[test]
+    fn every_missing_key_is_reported() {
+        let text = "format = 1\nname = \"x\"\n[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\n";
+        let compiled = compile_example(text, &[]);
+        let titles: Vec<&str> =
+            compiled.diagnostics.iter().map(|diagnostic| diagnostic.title.as_str()).collect();
+        assert_eq!(
+            titles,
+            [
+                "`c` needs `hosts` with `topology = \"cluster\"`",
+                "`c` needs `shards` with `topology = \"cluster\"`"
+            ]
+        );
+    }
+
+    #[test]
+    fn settings_are_checked_even_if_the_nodes_are_unknown() {
+        let head = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
+                    [redis.s]\nversion = \"6.2\"\ntopology = \"standalone\"\n";
+        let config =
+            "[redis.s.config]\nmaxmemory-clients = \"10%\"\nsave = [\n  \"900 1\",\n  \"sixty 1\",\n]\n";
+        let rule_names = |hosts: &str| -> Vec<&str> {
+            let compiled = compile_example(&format!("{head}{hosts}{config}"), &[]);
+            compiled.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
+        };
+        assert_eq!(rule_names("hosts = [\"a\"]\n"), ["unavailable-directive", "invalid-value"]);
+        assert_eq!(rule_names(""), ["missing-key", "unavailable-directive", "invalid-value"]);
+        // The misspelled key is read as the missing one.
+        assert_eq!(
+            rule_names("host = \"a\"\n"),
+            ["unknown-key", "wrong-type", "unavailable-directive", "invalid-value"]
+        );
+    }
+
+    #[test]
+    fn a_profile_error_is_reported_once_for_all_deployments() {
+        let deployment = |name: &str, port: u16| {
+            format!(
+                "[redis.{name}]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
+                 port = {port}\nprofiles = [\"p\"]\n"
+            )
+        };
+        let text = format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [profiles.p.config]\nhz = \"many\"\n{}{}{}",
+            deployment("one", 1),
+            deployment("two", 2),
+            deployment("three", 3)
+        );
+        let compiled = compile_example(&text, &[]);
+        let diagnostics: Vec<_> = compiled.diagnostics.iter().collect();
+        assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+        assert!(diagnostics[0].notes.iter().any(|note| note == "the same holds for `three` and `two`"));
+    }
+
+    #[test]
+    fn diagnostics_at_the_same_span_are_merged() {
+        let span =
+            compile_example("format = 1\n", &[]).diagnostics.iter().find_map(Diagnostic::span).unwrap();
+        let invalid_field = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
+        assert_eq!(merge_duplicates([invalid_field("a"), invalid_field("b")].into_iter().collect()).len(), 1);
+        let both =
+            merge_duplicates([invalid_field("a"), invalid_field("b").owned_by("s")].into_iter().collect());
+        assert_eq!(both.iter().map(|diagnostic| diagnostic.notes.len()).collect::<Vec<_>>(), [1]);
+    }
+
+    #[test]
+    fn passwords_under_misspelled_names_and_in_unused_profiles_are_not_shown() {
+        let head = "format = 1\nname = \"m\"\n[hosts]\nh1 = { address = \"127.0.0.1\" }\n\
+                    [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"h1\"]\n";
+        for extra in [
+            "requirepass = \"hunter2\"\n",
+            "config.requirpass = \"hunter2\"\n",
+            "[profiles.u.config]\nrequirepass = \"hunter2\"\n",
+        ] {
+            let compiled = compile_example(&format!("{head}{extra}"), &[]);
+            let secrets = compiled.secret_spans();
+            let options = PrintOptions { color: false, redact: &secrets };
+            let text = cachewright_diagnostic::output::human::render(
+                &compiled.diagnostics,
+                &compiled.sources,
+                &options,
+            );
+            assert!(compiled.diagnostics.has_errors() && !text.contains("hunter2"), "{text}");
+        }
+    }
+
+    #[test]
+    fn unknown_settings_of_a_newer_version_are_rendered_verbatim() {
+        let text = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
+            c = { address = \"10.0.0.3\" }\n[redis.s]\nversion = \"99.2\"\ntopology = \"sentinel\"\n\
+            initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nsentinel = { set = \"main\", quorum = 2, frob-watch = [1, \"x\"] }\nconfig = { frob-server = true, protected-mode = false }\n\
+            [sentinels.main]\nversion = \"99.2\"\nhosts = [\"a\", \"b\", \"c\"]\nconfig.frob-all = \"y\"\n\
+            [memcached.m]\nversion = \"1.9\"\nhosts = [\"a\"]\nconfig = { frob_size = 5, frob-mode = \"z\", frob_on = true }\n";
+        let compiled = compile_example(text, &[]);
+        let unknown: Vec<&str> = compiled
+            .diagnostics
+            .iter()
+            .filter(|diagnostic| diagnostic.rule.name == "unverified-version")
+            .filter_map(|diagnostic| diagnostic.title.split('`').nth(1))
+            .collect();
+        assert_eq!(unknown, ["frob-watch", "frob-server", "frob-all", "frob_size", "frob-mode", "frob_on"]);
+        let checked = compiled.checked_model().unwrap_or_else(|| panic!("{:?}", compiled.diagnostics));
+        let artifacts = render_all(&checked, &RenderOptions::default()).unwrap();
+        let text: String =
+            artifacts.iter().map(|artifact| String::from_utf8_lossy(&artifact.bytes)).collect();
+        for line in [
+            "\nfrob-server yes\n",
+            "\nsentinel frob-watch s 1 x\n",
+            "\nsentinel frob-all y\n",
+            "\n--frob-mode=z\n",
+            "\n--extended=frob_on,frob_size=5\n",
+        ] {
+            assert!(text.contains(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_password_is_not_taken_for_a_user_name() {
+        assert_eq!(
+            check_standalone("redis", "7.2", r#"config.user = ["app on", ">hunter2"]"#),
+            ["literal-secret"]
+        );
+    }
+}

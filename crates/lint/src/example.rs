@@ -1,0 +1,111 @@
+//! The page of a rule, `docs/rules/NAME.md`. It is written by hand and is the only documentation of the rule. Its
+//! last `toml` block is a spec with the finding, its last `diff` block the fix. A rule for existing servers has a
+//! `yaml`, `ini` or `conf` block instead of the spec.
+
+use std::path::Path;
+
+use cachewright_diagnostic::Rule;
+use cachewright_model::spec::{Date, MemoryFiles};
+
+use crate::{Compiled, compile};
+
+/// The files on a rule's page.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Example {
+    /// The spec, which is called `shop.toml`. Empty if the example is about existing servers.
+    pub spec: String,
+    /// Other files: path and text.
+    pub layers: Vec<(String, String)>,
+}
+
+impl Example {
+    /// The files on a rule's page. They have exactly its finding.
+    pub fn failing(rule: &Rule) -> Self {
+        Example::read(example_block(rule))
+    }
+
+    /// The same files after the fix.
+    pub fn passing(rule: &Rule) -> Self {
+        Example::read(&apply_diff(example_block(rule), last_code_block(rule, "diff")))
+    }
+
+    /// Whether it is about a spec, rather than about existing servers.
+    pub fn is_spec(&self) -> bool {
+        !self.spec.is_empty()
+    }
+
+    /// The files other than the spec, as `(path, text)`.
+    pub fn files(&self) -> Vec<(&str, &str)> {
+        self.layers.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect()
+    }
+
+    /// Reads a block. If it has several files, each begins with a comment that contains only its path.
+    fn read(block: &str) -> Self {
+        let mut spec = String::new();
+        let mut layers: Vec<(String, String)> = Vec::new();
+        for line in block.split_inclusive('\n') {
+            let is_path = |text: &&str| (text.contains('.') || *text == "Dockerfile") && !text.contains(' ');
+            let path = line.trim_end().strip_prefix("# ").filter(is_path);
+            let text = layers.last_mut().map_or(&mut spec, |(_, text)| text);
+            match path {
+                // The spec comes first and already has a name.
+                Some("shop.toml") => {}
+                Some(path) => {
+                    // Skip the empty line between two files.
+                    text.truncate(text.trim_end().len() + 1);
+                    layers.push((path.to_owned(), String::new()));
+                }
+                None => text.push_str(line),
+            }
+        }
+        Example { spec, layers }
+    }
+}
+
+fn example_block(rule: &Rule) -> &'static str {
+    let blocks = ["toml", "yaml", "ini", "conf"].map(|language| last_code_block(rule, language));
+    blocks.into_iter().find(|block| !block.is_empty()).unwrap_or_default()
+}
+
+fn last_code_block(rule: &Rule, language: &str) -> &'static str {
+    let start = format!("\n```{language}\n");
+    let block = rule.page.rsplit_once(&start).and_then(|(_, rest)| rest.split_once("```\n"));
+    block.map(|(block, _)| block).unwrap_or_default()
+}
+
+/// Applies a diff without line numbers: searches for each line after the previous one. Empty lines stand for omitted
+/// parts.
+fn apply_diff(text: &str, diff: &str) -> String {
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    let (mut rest, mut out) = (&lines[..], String::new());
+    for line in diff.split_inclusive('\n').filter(|line| *line != "\n") {
+        let (sign, line) = line.split_at(1);
+        if sign == "+" {
+            out.push_str(line);
+            continue;
+        }
+        let index = rest.iter().position(|other| *other == line);
+        let index = index.unwrap_or_else(|| panic!("the example does not have this line there: {line}"));
+        out.extend(rest[..index].iter().copied());
+        if sign == " " {
+            out.push_str(line);
+        }
+        rest = &rest[index + 1..];
+    }
+    out.extend(rest.iter().copied());
+    out
+}
+
+/// The file name of an example's spec.
+const SPEC_FILE_NAME: &str = "shop.toml";
+
+/// A fixed date, so that lint levels in examples never expire.
+pub const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
+
+/// Compiles `spec` as `shop.toml`, on a fixed date. `layers` holds the files that it refers to, as `(path, text)`.
+pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
+    let files = MemoryFiles::new(&[layers, &[(SPEC_FILE_NAME, spec)]].concat());
+    let mut compiled = compile(Path::new(SPEC_FILE_NAME), &files, EXAMPLE_DAY);
+    compiled.check_custom_templates();
+    compiled
+}

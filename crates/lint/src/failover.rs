@@ -1,0 +1,209 @@
+//! Helpers for rules about failovers: what can fail at once, which nodes can take over, and who must agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use cachewright_diagnostic::{Span, Suggestion};
+use cachewright_model::failover::{can_be_promoted, replication_groups};
+use cachewright_model::spec::Survives;
+use cachewright_model::spec::raw::RawValue;
+use cachewright_model::{
+    Deployment, EffectiveConfig, HostId, Model, Monitor, Node, NodeGroup, SentinelSet, Topology,
+};
+
+use super::nodes::{matching_nodes, sentinel_set};
+
+/// Hosts that fail together.
+pub(super) struct FailureDomain<'m> {
+    is_zone: bool,
+    name: &'m str,
+    pub(super) hosts: BTreeSet<HostId>,
+}
+
+/// For messages: the host `cache-a`.
+impl fmt::Display for FailureDomain<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the {} `{}`", if self.is_zone { "zone" } else { "host" }, self.name)
+    }
+}
+
+impl FailureDomain<'_> {
+    pub(super) fn contains(&self, node: &Node) -> bool {
+        self.hosts.contains(&node.host)
+    }
+
+    /// For messages: "the failure of the host `cache-a`".
+    pub(super) fn describe_failure(&self) -> String {
+        format!("the failure of {self}")
+    }
+}
+
+/// The hosts that can fail together, by name: each machine, or each zone. A host without a zone counts as its own zone.
+pub(super) fn failure_domains<'m>(
+    model: &'m Model,
+    deployment: &Deployment,
+    survives: Survives,
+) -> Vec<FailureDomain<'m>> {
+    let set = match &deployment.topology {
+        Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set.value),
+        _ => None,
+    };
+    let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
+    let hosts: BTreeSet<HostId> = nodes.map(|node| node.host).collect();
+    let mut domains: BTreeMap<(bool, &str), FailureDomain<'_>> = BTreeMap::new();
+    for id in hosts {
+        let host = model.host(id);
+        let zone = host.zone().filter(|_| survives == Survives::Zone);
+        let key = zone.map_or((true, model.machine_address(id)), |zone| (false, zone));
+        let name = zone.unwrap_or(&host.name.value);
+        let new = || FailureDomain { is_zone: zone.is_some(), name, hosts: BTreeSet::new() };
+        let domain = domains.entry(key).or_insert_with(new);
+        domain.hosts.insert(id);
+    }
+    domains.into_values().collect()
+}
+
+/// The majority of `all`: how many must agree in an election.
+pub(super) fn majority(all: usize) -> usize {
+    all / 2 + 1
+}
+
+/// Indexes a deployment's replication groups (a primary and its replicas) by host, to find those that a failure
+/// affects.
+pub(super) struct ReplicationGroupsByHost<'m> {
+    deployment: &'m Deployment,
+    groups: Vec<(usize, Vec<usize>)>,
+    by_host: BTreeMap<HostId, Vec<usize>>,
+}
+
+impl<'m> ReplicationGroupsByHost<'m> {
+    pub(super) fn new(deployment: &'m Deployment) -> Self {
+        let groups = replication_groups(deployment);
+        let mut by_host: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
+        for (index, (primary, replicas)) in groups.iter().enumerate() {
+            for node in std::iter::once(primary).chain(replicas) {
+                if let Some(node) = deployment.nodes.get(*node) {
+                    by_host.entry(node.host).or_default().push(index);
+                }
+            }
+        }
+        ReplicationGroupsByHost { deployment, groups, by_host }
+    }
+
+    /// The groups with a node in a domain, each with its index.
+    pub(super) fn affected_by(
+        &self,
+        domain: &FailureDomain<'_>,
+    ) -> impl Iterator<Item = (usize, &(usize, Vec<usize>))> {
+        let by_host = domain.hosts.iter().filter_map(|host| self.by_host.get(host));
+        let affected: BTreeSet<usize> = by_host.flatten().copied().collect();
+        affected.into_iter().filter_map(|index| Some((index, self.groups.get(index)?)))
+    }
+
+    /// How many initial primaries are in a domain.
+    pub(super) fn primaries_in(&self, domain: &FailureDomain<'_>) -> usize {
+        let inside = |(primary, _): &(usize, Vec<usize>)| {
+            self.deployment.nodes.get(*primary).is_some_and(|node| domain.contains(node))
+        };
+        self.affected_by(domain).filter(|(_, group)| inside(group)).count()
+    }
+}
+
+/// Every node that is or can become a primary, with the number of replicas that it then has.
+pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)> {
+    if matches!(deployment.topology, Topology::Standalone) {
+        return deployment.nodes.iter().map(|node| (node, 0)).collect();
+    }
+    let candidates_in = |(primary, replicas): (usize, Vec<usize>)| {
+        let replica_count = replicas.len();
+        let promoted = replicas.into_iter().filter(|replica| {
+            deployment.nodes.get(*replica).is_some_and(|node| can_be_promoted(deployment, node))
+        });
+        let candidates: Vec<usize> = std::iter::once(primary).chain(promoted).collect();
+        candidates
+            .into_iter()
+            .filter_map(move |candidate| Some((deployment.nodes.get(candidate)?, replica_count)))
+    };
+    replication_groups(deployment).into_iter().flat_map(candidates_in).collect()
+}
+
+/// How many replicas a node needs to accept writes; `None` if it needs none.
+pub(super) fn min_replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
+    let required = server.configured_integer("min-replicas-to-write").filter(|number| *number > 0)?;
+    // `min-replicas-max-lag 0` also disables the requirement (`refreshGoodSlavesCount` in replication.c).
+    (server.configured_integer("min-replicas-max-lag") != Some(0)).then_some(required)
+}
+
+/// Whether any node of a deployment needs replicas to accept writes.
+pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
+    let requires_replicas = |server: &EffectiveConfig<'_>| min_replicas_to_write(server).is_some();
+    !matching_nodes(NodeGroup::from_deployment(deployment), requires_replicas).is_empty()
+}
+
+/// What a deployment promises to survive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FaultTolerance {
+    /// `survives` is not set.
+    Undeclared,
+    /// It does not have to survive anything, or `survives` could not be read.
+    Nothing,
+    /// The failure of any one host or zone, which `does-not-survive` verifies.
+    HostOrZone,
+}
+
+pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
+    match deployment.spec.survives.map(|survives| survives.value) {
+        None if deployment.invalid_settings.contains("survives") => FaultTolerance::Nothing,
+        None => FaultTolerance::Undeclared,
+        Some(Survives::Nothing) => FaultTolerance::Nothing,
+        Some(Survives::Host | Survives::Zone) => FaultTolerance::HostOrZone,
+    }
+}
+
+/// The minimum number of sentinels that keeps a majority when one fails.
+pub(super) const MIN_SENTINELS: usize = 3;
+
+/// The number of sentinels in the spec.
+pub(super) fn sentinel_count(set: &SentinelSet) -> usize {
+    set.spec.hosts.as_ref().map_or(0, |hosts| hosts.value.len()).max(set.nodes.len())
+}
+
+/// Each Sentinel deployment with its monitor settings and its sentinel set. Skips those with unresolved sentinels.
+pub(super) fn monitored_deployments(
+    model: &Model,
+) -> impl Iterator<Item = (&Deployment, &Monitor, &SentinelSet)> {
+    model.deployments.iter().filter_map(|deployment| {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+        let set = sentinel_set(model, &monitor.sentinel_set.value)?;
+        Some((deployment, monitor, set))
+    })
+}
+
+/// Where the sentinels of a set are listed.
+pub(super) fn sentinel_hosts_span(set: &SentinelSet) -> Span {
+    set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span)
+}
+
+/// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
+/// as `30s` are already reported.
+pub(super) fn numeric_sentinel_setting(
+    deployment: &Deployment,
+    monitor: &Monitor,
+    name: &str,
+) -> Option<(i64, Span)> {
+    let setting = monitor.settings.get(name)?;
+    let number = setting.first_arg()?.parse().ok()?;
+    let span = setting.origin.span()?;
+    let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
+    let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
+        RawValue::Integer(written) => *written == number,
+        RawValue::Text(written) => written.parse() == Ok(number),
+        _ => false,
+    };
+    is_exact.then_some((number, span))
+}
+
+/// Suggests a Sentinel setting for a monitored primary.
+pub(super) fn sentinel_suggestion(monitor: &Monitor, name: &str, value: i128) -> Suggestion {
+    Suggestion::SetSentinel { primary: monitor.master_name.clone(), name: name.to_owned(), value }
+}

@@ -1,0 +1,575 @@
+//! Applies safe fixes in memory. Every input of the run is checked again before a fix is kept, so that a shared
+//! file stays valid for all of them. The caller reads and writes the files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::edits::is_json;
+use cachewright_diagnostic::{
+    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Span, builtin, edits,
+};
+use cachewright_model::spec::{Date, FileReader};
+
+use crate::{Compiled, compile};
+
+/// A round of fixes can reveal more to fix. Rounds always terminate, but this bounds the time for large specs.
+const MAX_ROUNDS: usize = 100;
+
+/// Specs with their fixes applied.
+#[derive(Debug, Default)]
+pub struct FixOutcome {
+    /// The specs with the remaining diagnostics.
+    pub compiled: Vec<Compiled>,
+    /// What was fixed, in that order.
+    pub fixed: Vec<FixedDiagnostics>,
+    /// The changed files, by canonical path.
+    pub files: BTreeMap<PathBuf, EditedFile>,
+}
+
+impl FixOutcome {
+    /// A fix that hides a server from the readers also hides its findings.
+    fn server_count(&self) -> usize {
+        self.compiled.iter().map(|compiled| compiled.servers.len()).sum()
+    }
+
+    fn diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
+        self.compiled.iter().flat_map(|compiled| compiled.diagnostics.iter())
+    }
+}
+
+/// Fixed diagnostics, with the sources and secret spans from before the fix.
+#[derive(Debug)]
+pub struct FixedDiagnostics {
+    pub diagnostics: Diagnostics,
+    pub sources: Sources,
+    pub secret_spans: Vec<Span>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EditedFile {
+    /// Its name in messages.
+    pub name: String,
+    pub old: String,
+    pub new: String,
+}
+
+/// A reader that can tell when two paths refer to the same file.
+pub trait CanonicalReader: FileReader {
+    /// The canonical form of `path`.
+    fn canonical_path(&self, path: &Path) -> PathBuf {
+        path.to_owned()
+    }
+}
+
+/// Applies the fixes of all specs. They must have been compiled from the current files.
+pub fn apply_fixes(
+    specs: &[PathBuf],
+    compiled: Vec<Compiled>,
+    files: &dyn CanonicalReader,
+    today: Date,
+) -> FixOutcome {
+    apply_fixes_with(specs, compiled, files, &|texts| compile_edited(specs, files, texts, today))
+}
+
+/// Checks the inputs with these edits, which are given by canonical path.
+type Recheck<'a> = dyn Fn(&BTreeMap<PathBuf, EditedFile>) -> Vec<Compiled> + 'a;
+
+/// Like [`apply_fixes`], for inputs of any kind.
+pub fn apply_fixes_with(
+    specs: &[PathBuf],
+    compiled: Vec<Compiled>,
+    files: &dyn CanonicalReader,
+    recheck: &Recheck<'_>,
+) -> FixOutcome {
+    Fixer { specs, files, recheck }.fix_all(FixOutcome { compiled, ..FixOutcome::default() }, BTreeSet::new())
+}
+
+fn compile_edited(
+    specs: &[PathBuf],
+    files: &dyn CanonicalReader,
+    texts: &BTreeMap<PathBuf, EditedFile>,
+    today: Date,
+) -> Vec<Compiled> {
+    let mut compiled: Vec<_> =
+        specs.iter().map(|path| compile(path, &Overlay { files, texts }, today)).collect();
+    compiled.iter_mut().for_each(Compiled::check_custom_templates);
+    compiled
+}
+
+#[derive(Debug)]
+pub struct EditedSpec {
+    pub old: Compiled,
+    /// The edited spec, with safe fixes applied to the diagnostics that the edits caused.
+    pub new: FixOutcome,
+    /// If the new versions lack some settings: the spec without them, which compiles and can be diffed.
+    pub without_unsupported_settings: Option<Compiled>,
+}
+
+/// Applies `edits` to a spec in memory, then the safe fixes for the diagnostics that they cause. Returns `None` if an
+/// edit cannot be applied.
+pub fn edit_and_fix(
+    spec: &Path,
+    compiled: Compiled,
+    edits: &[Edit],
+    files: &dyn CanonicalReader,
+    today: Date,
+) -> Option<EditedSpec> {
+    let specs = &[spec.to_owned()];
+    let fixer = Fixer { specs, files, recheck: &|texts| compile_edited(specs, files, texts, today) };
+    let patches: Vec<Patch> =
+        edits.iter().map(|edit| fixer.patch_for(edit, &compiled)).collect::<Option<_>>()?;
+    let mut old = FixOutcome { compiled: vec![compiled], ..FixOutcome::default() };
+    let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
+
+    let unsupported = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
+    let removals: Vec<Patch> = new
+        .diagnostics()
+        .filter(|diagnostic| unsupported.contains(&diagnostic.rule))
+        .filter_map(|diagnostic| {
+            fixer.patch_for(&Edit::Remove { span: diagnostic.span()? }, &new.compiled[0])
+        })
+        .collect();
+    let without_unsupported =
+        if removals.is_empty() { None } else { fixer.apply(&new, &removals).compiled.pop() };
+    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported_settings: without_unsupported })
+}
+
+/// Reads edited files from memory, and all others from `files`.
+struct Overlay<'a> {
+    files: &'a dyn CanonicalReader,
+    texts: &'a BTreeMap<PathBuf, EditedFile>,
+}
+
+impl FileReader for Overlay<'_> {
+    fn read(&self, path: &Path) -> Result<String, String> {
+        match self.texts.get(&self.files.canonical_path(path)) {
+            Some(text) => Ok(text.new.clone()),
+            None => self.files.read(path),
+        }
+    }
+
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        self.files.list(dir)
+    }
+
+    fn access_help(&self, path: &Path) -> Option<String> {
+        self.files.access_help(path)
+    }
+}
+
+/// Identifies a diagnostic across edits, which move its span.
+pub(crate) type DiagnosticKey = (&'static Rule, String);
+
+pub fn diagnostic_key(diagnostic: &Diagnostic) -> DiagnosticKey {
+    (diagnostic.rule, diagnostic.title.clone())
+}
+
+/// A replacement in a file that several specs may share.
+#[derive(PartialEq)]
+struct Patch {
+    file: PathBuf,
+    range: Range<usize>,
+    text: String,
+}
+
+impl Patch {
+    fn touches(&self, other: &Patch) -> bool {
+        self.file == other.file && self.range.start <= other.range.end && other.range.start <= self.range.end
+    }
+}
+
+struct PendingFix {
+    /// The index of the first spec that reported it.
+    spec_index: usize,
+    /// One for each spec that reported it.
+    diagnostics: Vec<Diagnostic>,
+    patches: Vec<Patch>,
+}
+
+struct Fixer<'a> {
+    specs: &'a [PathBuf],
+    files: &'a dyn CanonicalReader,
+    recheck: &'a Recheck<'a>,
+}
+
+impl Fixer<'_> {
+    fn fix_all(&self, mut current: FixOutcome, mut skipped: BTreeSet<DiagnosticKey>) -> FixOutcome {
+        let mut fixed = Vec::new();
+        for _ in 0..MAX_ROUNDS {
+            let pending = self.pending_fixes(&current, &skipped);
+            let Some((applied, next)) = self.try_fixes(&current, &pending, &mut skipped) else { break };
+            for fixes in applied.chunk_by(|a, b| a.spec_index == b.spec_index) {
+                let compiled = &current.compiled[fixes[0].spec_index];
+                let diagnostics = fixes.iter().map(|fix| fix.diagnostics[0].clone()).collect();
+                fixed.push(FixedDiagnostics {
+                    diagnostics,
+                    sources: compiled.sources.clone(),
+                    secret_spans: compiled.secret_spans(),
+                });
+            }
+            current = next;
+        }
+        FixOutcome { fixed, ..current }
+    }
+
+    /// Halves the batch until it causes no new diagnostics. Failing that, takes the first single fix that is an
+    /// improvement, and adds the ones before it to `skipped`.
+    fn try_fixes<'f>(
+        &self,
+        current: &FixOutcome,
+        pending: &'f [PendingFix],
+        skipped: &mut BTreeSet<DiagnosticKey>,
+    ) -> Option<(&'f [PendingFix], FixOutcome)> {
+        let mut batch = pending;
+        while !batch.is_empty() {
+            let next = self.apply(current, batch.iter().flat_map(|fix| &fix.patches));
+            if next.server_count() == current.server_count() && has_no_side_effects(current, &next, batch) {
+                return Some((batch, next));
+            }
+            batch = &batch[..batch.len() / 2];
+        }
+        for fix in pending {
+            let next = self.apply(current, &fix.patches);
+            if next.server_count() == current.server_count()
+                && problem_counts(&next) < problem_counts(current)
+            {
+                return Some((std::slice::from_ref(fix), next));
+            }
+            skipped.insert(diagnostic_key(&fix.diagnostics[0]));
+        }
+        None
+    }
+
+    /// The safe fixes, in diagnostic order. A fix that overlaps an earlier one waits for the next round.
+    fn pending_fixes(&self, current: &FixOutcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
+        let mut pending: Vec<PendingFix> = Vec::new();
+        for (spec, compiled) in current.compiled.iter().enumerate() {
+            let secrets = compiled.secret_spans();
+            for diagnostic in compiled
+                .diagnostics
+                .iter()
+                .filter(|diagnostic| !skipped.contains(&diagnostic_key(diagnostic)))
+            {
+                let Some(fix) =
+                    diagnostic.fix.as_ref().filter(|fix| fix.applicability == Applicability::Safe)
+                else {
+                    continue;
+                };
+                let patches = fix.edits.iter().map(|edit| self.safe_patch_for(edit, compiled, &secrets));
+                let Some(patches) = patches.collect::<Option<Vec<_>>>() else { continue };
+                // Another stack that reads the file may need the line.
+                let is_shared = |patch: &Patch| {
+                    current.compiled.iter().filter(|other| self.reads(other, &patch.file)).count() > 1
+                };
+                if !compiled.servers.is_empty()
+                    && patches.iter().any(|patch| patch.text.is_empty() && is_shared(patch))
+                {
+                    continue;
+                }
+                let overlaps = |other: &Patch| patches.iter().any(|patch| patch.touches(other));
+                match pending.iter_mut().find(|other| other.patches.iter().any(overlaps)) {
+                    Some(same) if same.patches == patches => same.diagnostics.push(diagnostic.clone()),
+                    Some(_) => {}
+                    None => pending.push(PendingFix {
+                        spec_index: spec,
+                        diagnostics: vec![diagnostic.clone()],
+                        patches,
+                    }),
+                }
+            }
+        }
+        pending
+    }
+
+    fn reads(&self, compiled: &Compiled, file: &Path) -> bool {
+        compiled.sources.iter().any(|source| self.files.canonical_path(Path::new(&source.name)) == file)
+    }
+
+    fn patch_for(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
+        let change = edits::resolve(edit, &compiled.sources)?;
+        let file = self.files.canonical_path(Path::new(&compiled.sources.get(change.source).name));
+        Some(Patch { file, range: change.range, text: change.text })
+    }
+
+    fn safe_patch_for(&self, edit: &Edit, compiled: &Compiled, secrets: &[Span]) -> Option<Patch> {
+        let (id, patch) = (edit.span().source, self.patch_for(edit, compiled)?);
+        let is_editable = !is_json(compiled.sources.get(id)) && !is_template(compiled, id);
+        let mut secrets = secrets.iter().filter(|secret| secret.source == id).map(|secret| secret.range());
+        let touches_secret =
+            secrets.any(|secret| patch.range.start < secret.end && secret.start < patch.range.end);
+        // A spec outside this run may need what would be removed from a shared layer.
+        let removes_from_layer = matches!(edit, Edit::Remove { .. })
+            && self.specs.iter().all(|spec| self.files.canonical_path(spec) != patch.file);
+        (is_editable && !touches_secret && !removes_from_layer).then_some(patch)
+    }
+
+    /// Patches a copy of the files and checks every input again.
+    fn apply<'p>(&self, current: &FixOutcome, patches: impl IntoIterator<Item = &'p Patch>) -> FixOutcome {
+        let mut patches: Vec<&Patch> = patches.into_iter().collect();
+        patches.sort_by_key(|patch| (&patch.file, patch.range.start, patch.range.end));
+        let mut texts = current.files.clone();
+        for patches in patches.chunk_by(|a, b| a.file == b.file) {
+            let file = &patches[0].file;
+            let mut sources = current.compiled.iter().flat_map(|compiled| compiled.sources.iter());
+            let Some(source) = sources.find(|source| {
+                !source.is_mapped() && self.files.canonical_path(Path::new(&source.name)) == *file
+            }) else {
+                continue;
+            };
+            let (mut new, mut copied) = (String::new(), 0);
+            for patch in patches {
+                // Removals of adjacent elements overlap in the comma between them.
+                new.extend([&source.text[copied..patch.range.start.max(copied)], &patch.text]);
+                copied = patch.range.end.max(copied);
+            }
+            new.push_str(&source.text[copied..]);
+            let old = texts.remove(file).map_or_else(|| source.text.clone(), |text| text.old);
+            texts.insert(file.clone(), EditedFile { name: source.name.clone(), old, new });
+        }
+        FixOutcome { compiled: (self.recheck)(&texts), fixed: Vec::new(), files: texts }
+    }
+}
+
+pub fn is_template(compiled: &Compiled, id: SourceId) -> bool {
+    compiled.model.iter().flat_map(|model| &model.templates.dir.files).any(|file| file.source == id)
+}
+
+fn count_by_key<'d>(diagnostics: impl Iterator<Item = &'d Diagnostic>) -> BTreeMap<DiagnosticKey, usize> {
+    let mut counts = BTreeMap::new();
+    for diagnostic in diagnostics {
+        *counts.entry(diagnostic_key(diagnostic)).or_insert(0) += 1;
+    }
+    counts
+}
+
+/// Whether the diagnostics of `fixes` are gone, and no others have appeared.
+fn has_no_side_effects(before: &FixOutcome, after: &FixOutcome, fixes: &[PendingFix]) -> bool {
+    let before = count_by_key(before.diagnostics());
+    let remaining_or_fixed = after.diagnostics().chain(fixes.iter().flat_map(|fix| &fix.diagnostics));
+    count_by_key(remaining_or_fixed).iter().all(|(key, count)| Some(count) <= before.get(key))
+}
+
+/// The number of syntax errors, errors and diagnostics. Every round must lower this tuple, so two fixes cannot undo
+/// each other forever.
+fn problem_counts(outcome: &FixOutcome) -> (usize, usize, usize) {
+    (
+        outcome.diagnostics().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX).count(),
+        outcome.diagnostics().filter(|diagnostic| diagnostic.level == Level::Error).count(),
+        outcome.diagnostics().count(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_model::spec::MemoryFiles;
+
+    use super::*;
+    use crate::example::{EXAMPLE_DAY, Example, compile_example};
+
+    impl CanonicalReader for MemoryFiles {}
+
+    /// Applies fixes to specs and writes them. Checks that a second run changes nothing.
+    fn run(specs: &[&str], files: &mut MemoryFiles) -> FixOutcome {
+        let specs: Vec<PathBuf> = specs.iter().map(PathBuf::from).collect();
+        let apply = |files: &MemoryFiles| {
+            let compiled = specs.iter().map(|path| {
+                let mut compiled = compile(path, files, EXAMPLE_DAY);
+                compiled.check_custom_templates();
+                compiled
+            });
+            apply_fixes(&specs, compiled.collect(), files, EXAMPLE_DAY)
+        };
+        let outcome = apply(files);
+        for (path, text) in &outcome.files {
+            assert_eq!(files.0.get(path), Some(&text.old));
+            files.0.insert(path.clone(), text.new.clone());
+        }
+        let again = apply(files);
+        assert!(again.files.is_empty() && again.fixed.is_empty(), "{again:#?}");
+        assert_eq!(count_by_key(again.diagnostics()), count_by_key(outcome.diagnostics()));
+        outcome
+    }
+
+    fn remaining_rules(outcome: &FixOutcome) -> Vec<&'static str> {
+        outcome.diagnostics().map(|diagnostic| diagnostic.rule.name).collect()
+    }
+
+    fn example_files(example: &Example) -> MemoryFiles {
+        let layers = example.layers.iter().map(|(path, text)| (path.as_str(), text.as_str()));
+        MemoryFiles::new(&layers.chain([("shop.toml", example.spec.as_str())]).collect::<Vec<_>>())
+    }
+
+    const HEAD: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n";
+
+    #[test]
+    fn safe_fixes_resolve_their_examples() {
+        let mut seen = 0;
+        for rule in Rule::offline().filter(|rule| !Example::failing(rule).spec.is_empty()) {
+            let example = Example::failing(rule);
+            let mut files = example_files(&example);
+            let has_safe_fix =
+                compile_example(&example.spec, &example.files()).diagnostics.iter().any(|diagnostic| {
+                    diagnostic.fix.as_ref().is_some_and(|fix| fix.applicability == Applicability::Safe)
+                });
+            let outcome = run(&["shop.toml"], &mut files);
+            if has_safe_fix {
+                seen += 1;
+                assert!(remaining_rules(&outcome).is_empty(), "{}: {:#?}", rule.name, outcome.files);
+            } else {
+                assert!(outcome.files.is_empty(), "{}: {:#?}", rule.name, outcome.files);
+            }
+        }
+        assert!(seen >= 5, "only {seen} examples have a fix");
+    }
+
+    #[test]
+    fn passing_examples_do_not_change() {
+        for rule in Rule::offline().filter(|rule| !Example::failing(rule).spec.is_empty()) {
+            assert!(run(&["shop.toml"], &mut example_files(&Example::passing(rule))).files.is_empty());
+        }
+    }
+
+    #[test]
+    fn later_rounds_fix_what_earlier_ones_revealed() {
+        let spec = format!(
+            "{HEAD}[redis.s] # odd\nversion='7.2'\ntopology = \"standalone\"\nhosts = \"a\" # one\n\
+             [redis.s.config]\n  slave-priority=90   # low\n\"slave-read-only\" = true\nunset = [ 'maxmemory',\n  \"hz\" ]\n\
+             [lints]\n# why\nunused-host = \"allow\" # gone\n"
+        );
+        let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
+        let outcome = run(&["x.toml"], &mut files);
+        assert_eq!(remaining_rules(&outcome), [""; 0]);
+        let expected = spec
+            .replace("hosts = \"a\"", "hosts = [\"a\"]")
+            .replace("slave-priority", "replica-priority")
+            .replace("\"slave-read-only\"", "replica-read-only")
+            .replace("unset = [ 'maxmemory',\n  \"hz\" ]\n", "")
+            .replace("unused-host = \"allow\" # gone\n", "");
+        assert_eq!(files.0[Path::new("x.toml")], expected);
+    }
+
+    #[test]
+    fn many_fixes_of_several_specs_are_all_applied() {
+        let deployment = |index: usize| {
+            format!(
+                "[redis.s{index}]\nversion = \"7.2\"\ntopology = \"standalone\"\nport = {}\nhosts = \"a\"\n\
+                 config = {{ slave-priority = 1, unset = [\"hz\"] }}\n",
+                7000 + index
+            )
+        };
+        let deployments: String = (0..30).map(deployment).collect();
+        let spec = format!("{HEAD}{deployments}[lints]\nunused-host = \"allow\"\n");
+        let mut files = MemoryFiles::new(&[("x.toml", &spec), ("y.toml", &spec)]);
+        let outcome = run(&["x.toml", "y.toml"], &mut files);
+        assert_eq!(remaining_rules(&outcome), [""; 0]);
+        let fixed: usize = outcome.fixed.iter().map(|fixed| fixed.diagnostics.iter().count()).sum();
+        assert_eq!(fixed, 2 * (30 * 3 + 1));
+    }
+
+    #[test]
+    fn a_missing_key_with_one_possible_value_is_added_after_the_first_key() {
+        let spec = "# The shop's.\r\n\"name\"= 'x' # so\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\r\n\
+                    [redis.s]\r\nversion = \"7.2\"\r\ntopology = \"standalone\"\r\nhosts = [\"a\"]\r\n";
+        let mut files = MemoryFiles::new(&[("x.toml", spec)]);
+        assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
+        assert_eq!(files.0[Path::new("x.toml")], spec.replace("# so\r\n", "# so\r\nformat = 1\r\n"));
+        // Nobody can guess the name of the fleet, and without a key on a line of its own there is no place to add one.
+        for unfixable in [
+            spec.replace("\"name\"= 'x' # so\r\n", ""),
+            spec.replace("\"name\"= 'x' # so\r\n", "a.b = 1\r\n"),
+        ] {
+            let mut files = MemoryFiles::new(&[("x.toml", &unfixable)]);
+            assert!(run(&["x.toml"], &mut files).files.is_empty());
+        }
+    }
+
+    #[test]
+    fn an_ineffective_setting_is_only_removed_if_it_has_no_replacement() {
+        let head =
+            format!("{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n");
+        let files_with_config =
+            |config: &str| MemoryFiles::new(&[("x.toml", &format!("{head}[redis.s.config]\n{config}"))]);
+        let mut files = files_with_config("cluster-node-timeout = 5000 # once a cluster\nhz = 20\n");
+        assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
+        assert_eq!(files.0, files_with_config("hz = 20\n").0);
+        let mut files = files_with_config("cluster-replica-no-failover = true\n");
+        assert!(
+            run(&["x.toml"], &mut files).files.is_empty(),
+            "it was meant to keep a node from becoming the primary"
+        );
+    }
+
+    #[test]
+    fn a_fix_that_breaks_something_else_is_not_applied() {
+        // One profile for a server that knows only the old name and one that has the new one.
+        let spec = format!(
+            "{HEAD}[profiles.p.config]\nslave-priority = 1\nslave-read-only = false\n\
+             [valkey.v]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n\
+             profiles = [\"p\"]\n[profiles.q.config]\nmasterauth = {{ env = \"P\" }}\n\
+             [redis.r]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nprofiles = [\"q\"]\n\
+             [valkey.w]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7001\nprofiles = [\"q\"]\n"
+        );
+        let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
+        let outcome = run(&["x.toml"], &mut files);
+        assert_eq!(remaining_rules(&outcome), ["renamed-directive"]);
+        let text = &files.0[Path::new("x.toml")];
+        assert!(
+            text.contains("replica-priority = 1\nreplica-read-only = false") && text.contains("masterauth")
+        );
+    }
+
+    #[test]
+    fn a_shared_layer_stays_valid_for_all_specs() {
+        let base = "format = 1\nhosts.a.address = '127.0.0.1'\n[profiles.p.config]\nmasterauth.env = 'P'\nslave-priority = 1\n";
+        let spec_for = |engine: &str| {
+            format!(
+                "extends = [\"base.toml\"]\nname = \"x\"\n[{engine}.s]\nversion = \"8.0\"\ntopology = \"standalone\"\n\
+                 hosts = [\"a\"]\nprofiles = [\"p\"]\n"
+            )
+        };
+        let (redis, valkey) = (spec_for("redis"), spec_for("valkey"));
+        let list = [("r.toml", redis.as_str()), ("v.toml", valkey.as_str()), ("base.toml", base)];
+        let mut files = MemoryFiles::new(&list);
+        assert_eq!(remaining_rules(&run(&["r.toml", "v.toml"], &mut files)), ["renamed-directive"]);
+        let expected = base.replace("slave-priority", "replica-priority");
+        assert_eq!(files.0[Path::new("base.toml")], expected);
+        let mut files = MemoryFiles::new(&list);
+        assert_eq!(remaining_rules(&run(&["v.toml"], &mut files)), [""; 0]);
+        assert_eq!(files.0[Path::new("base.toml")], expected.replace("masterauth", "primaryauth"));
+    }
+
+    #[test]
+    fn nothing_is_removed_from_a_layer() {
+        let base = format!("{HEAD}[redis.s.config]\nunset = [\"maxmemory\"]\n");
+        let spec = "extends = [\"base.toml\"]\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
+        let mut files = MemoryFiles::new(&[("x.toml", spec), ("base.toml", &base)]);
+        assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), ["unset-without-effect"]);
+    }
+
+    #[test]
+    fn hyphens_and_underscores_are_corrected() {
+        let spec = format!(
+            "{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\ndata_dir = \"/srv/s\"\n\
+             config.maxmemory_policy = \"noeviction\"\n[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\n\
+             config.hot-lru-pct = 25\n"
+        );
+        let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
+        assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
+        let expected = spec.replace("data_dir", "data-dir").replace("maxmemory_policy", "maxmemory-policy");
+        assert_eq!(files.0[Path::new("x.toml")], expected.replace("hot-lru-pct", "hot_lru_pct"));
+    }
+
+    #[test]
+    fn secrets_and_unsafe_fixes_are_skipped() {
+        let spec = format!(
+            "{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
+             [redis.s.config]\nmaxmemory-polcy = \"noeviction\"\nmasterauth = \"hunter2\"\n\
+             [redis.s.users.app]\npasswords = \"hunter2\"\nrules = \"+@read\"\n"
+        );
+        let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
+        let outcome = run(&["x.toml"], &mut files);
+        assert!(outcome.files.is_empty(), "{:#?}", outcome.files);
+        assert!(remaining_rules(&outcome).contains(&"unknown-directive"));
+    }
+}

@@ -1,0 +1,153 @@
+//! Applies `[lints]` to findings.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Enabled, Level, Owner, Rule, Span};
+use cachewright_model::Model;
+use cachewright_model::spec::{Date, Lint, LintLevel, NameMap};
+
+use super::rules::expired_lint;
+use super::rules::invalid_lint::lint_tables;
+use super::rules::unused_lint_level::check_unused_allows;
+
+/// Sets the level of every lint. A deployment's level overrides the spec's, a rule's level overrides its group's, and
+/// expired levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes
+/// findings that follow from an error.
+pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
+    expired_lint::check(model, today, diagnostics);
+    let mut silenced = BTreeSet::new();
+    diagnostics.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut silenced));
+    let errors: BTreeSet<(&'static Rule, Span)> = diagnostics
+        .iter()
+        .filter(|diagnostic| diagnostic.level == Level::Error)
+        .filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?)))
+        .collect();
+    diagnostics.retain_mut(|diagnostic| diagnostic.cause.is_none_or(|cause| !errors.contains(&cause)));
+    // If the model is incomplete, a lint level without findings may still be needed.
+    if diagnostics.iter().any(|diagnostic| !diagnostic.rule.is_lint()) {
+        return;
+    }
+    let mut unused = check_unused_allows(model, today, &silenced);
+    unused.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut BTreeSet::new()));
+    diagnostics.append(unused);
+}
+
+/// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
+pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
+    match configured_level(model, today, rule, Some(owner)) {
+        None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
+        Some((level, _)) => level,
+    }
+}
+
+/// Sets the level of a diagnostic. Returns false if it is silenced, and adds the responsible entry to `silenced`.
+fn apply_level(
+    model: &Model,
+    today: Date,
+    diagnostic: &mut Diagnostic,
+    silenced: &mut BTreeSet<Span>,
+) -> bool {
+    match configured_level(model, today, diagnostic.rule, diagnostic.owner.as_ref().map(Owner::as_deref)) {
+        None => return diagnostic.rule.enabled != Enabled::OptIn,
+        Some((None, entry)) => {
+            silenced.insert(entry);
+            return false;
+        }
+        Some((Some(level), _)) => diagnostic.level = level,
+    }
+    true
+}
+
+/// The level that the spec sets for a rule (`None` for `allow`), with the span of the entry that does.
+fn configured_level(
+    model: &Model,
+    today: Date,
+    rule: &'static Rule,
+    owner: Option<Owner<&str>>,
+) -> Option<(Option<Level>, Span)> {
+    if !rule.is_lint() {
+        return None;
+    }
+
+    let entry = |lints: &NameMap<Lint>, name: &str| {
+        let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
+        let level = lint.level.filter(|_| !lint.is_expired(today))?;
+        let level = match level.value {
+            LintLevel::Error => Some(Level::Error),
+            LintLevel::Warn => Some(Level::Warning),
+            LintLevel::Info => Some(Level::Info),
+            LintLevel::Hint => Some(Level::Hint),
+            LintLevel::Allow => None,
+        };
+        Some((level, key.span))
+    };
+    let level_in =
+        |lints: &NameMap<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
+    let owner_table = lint_tables(model).find(|(other, _)| owner.is_some() && *other == owner);
+    owner_table.and_then(|(_, lints)| level_in(lints)).or_else(|| level_in(&model.lints))
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::{Diagnostic, Level, Owner};
+
+    use crate::testing::diagnose;
+
+    /// The findings for a spec with an unused host and these lint levels.
+    fn findings(lints: &str) -> Vec<(&'static str, Level)> {
+        let spec = format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{lints}"
+        );
+        diagnose(&spec).iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
+    }
+
+    #[test]
+    fn rules_override_their_group() {
+        assert_eq!(findings(""), [("unused-host", Level::Warning)]);
+        assert_eq!(findings("[lints]\ntopology = \"error\"\n"), [("unused-host", Level::Error)]);
+        assert_eq!(findings("[lints]\ntopology = \"allow\"\n"), []);
+        assert_eq!(
+            findings("[lints]\ntopology = \"allow\"\nunused-host = \"warn\"\n"),
+            [("unused-host", Level::Warning), ("unused-lint-level", Level::Warning)]
+        );
+    }
+
+    #[test]
+    fn sentinels_and_deployments_with_one_name_have_separate_levels() {
+        let spec = |table: &str| {
+            let spec = "format = 1\nname = \"x\"\nhosts.a = { address = \"10.0.0.1\" }\n\
+                [sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\"]\nconfig.tcp-keepalive = 0\n\
+                [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nsurvives = \"nothing\"\n\
+                sentinel = { set = \"s\", quorum = 1 }\nconfig.tcp-keepalive = 0\n";
+            let lints = "lints.no-keepalive = \"allow\"";
+            let findings = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
+            let owner = |diagnostic: &Diagnostic| diagnostic.owner.clone().unwrap();
+            findings
+                .iter()
+                .filter(|diagnostic| diagnostic.rule.name == "no-keepalive")
+                .map(owner)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(spec("[redis.s]"), [Owner::Sentinels("s".to_owned())]);
+        assert_eq!(spec("[sentinels.s]"), [Owner::Deployment("s".to_owned())]);
+    }
+
+    #[test]
+    fn unused_levels_are_reported_at_their_own_level() {
+        let unused = "[lints]\nunused-host = \"allow\"\nunused-profile = \"allow\"\n";
+        assert_eq!(findings(unused), [("unused-lint-level", Level::Warning)]);
+        assert_eq!(
+            findings(&format!("{unused}unused-lint-level = \"error\"\n")),
+            [("unused-lint-level", Level::Error)]
+        );
+        assert_eq!(findings(&format!("{unused}lints = \"allow\"\n")), []);
+    }
+
+    #[test]
+    fn levels_are_not_reported_as_unused_after_errors() {
+        let spec = "[lints]\nunused-profile = \"allow\"\n[redis.s.config]\nhz = \"many\"\n";
+        let rules: Vec<_> = findings(spec).into_iter().map(|(rule, _)| rule).collect();
+        assert_eq!(rules, ["unused-host", "invalid-value"]);
+    }
+}

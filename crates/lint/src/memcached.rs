@@ -1,0 +1,155 @@
+//! Helpers for rules about memcached: the effective options of its servers.
+
+use cachewright_diagnostic::Span;
+use cachewright_model::{HostId, Memcached, Model, Node, Setting};
+use cachewright_servers::catalog::memcached::{OptionFacts, option};
+use cachewright_servers::value::NO_TLS_PREFIX;
+
+use super::access::{Reachability, address_reachability};
+
+/// A server of a memcached deployment.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct MemcachedServer<'m> {
+    pub(super) deployment: &'m Memcached,
+    pub(super) node: &'m Node,
+}
+
+impl<'m> MemcachedServer<'m> {
+    /// Every server whose options are all valid and read as written. Rules would only guess about the others.
+    pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
+        let is_valid = |deployment: &&Memcached| {
+            deployment.invalid_settings.is_empty() && deployment.misread_options.is_empty()
+        };
+        let deployments = model.memcached.iter().filter(is_valid);
+        deployments.flat_map(|deployment| {
+            deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
+        })
+    }
+
+    /// The servers on a machine.
+    pub(super) fn on_machine(model: &'m Model, host: HostId) -> impl Iterator<Item = Self> {
+        let address = model.machine_address(host);
+        MemcachedServer::all(model).filter(move |server| model.machine_address(server.node.host) == address)
+    }
+
+    /// The name of its deployment.
+    pub(super) fn deployment_name(&self) -> &'m str {
+        &self.deployment.name.value
+    }
+
+    /// `None` if the option is not on the command line.
+    pub(super) fn option(&self, name: &str) -> Option<&'m Setting> {
+        self.node.overrides.get(name)
+    }
+
+    /// A numeric option on the command line, with its span.
+    pub(super) fn explicit_number(&self, name: &str) -> Option<(i64, Span)> {
+        let option = self.option(name)?;
+        Some((option.first_arg()?.parse().ok()?, self.span(option)))
+    }
+
+    /// An effective number: explicit, or the default of the oldest possible version.
+    pub(super) fn effective_number(&self, name: &str) -> Option<i64> {
+        match self.option(name) {
+            Some(option) => option.first_arg()?.parse().ok(),
+            None => self.facts(name)?.default?.parse().ok(),
+        }
+    }
+
+    /// The facts about an option in the oldest possible version.
+    pub(super) fn facts(&self, name: &str) -> Option<&'static OptionFacts> {
+        option(name)?.at(self.deployment.target.versions.first)
+    }
+
+    /// Where the option is set, or the node's span if it is derived.
+    pub(super) fn span(&self, option: &Setting) -> Span {
+        option.origin.span().unwrap_or(self.node.span)
+    }
+
+    /// How widely it is reachable, based on its `listen` addresses; `None` if it only listens on a Unix socket.
+    pub(super) fn reachability(&self, model: &Model) -> Option<Reachability> {
+        if self.option("unix-socket").is_some() {
+            return None;
+        }
+        let host_address = model.host(self.node.host).address.value.as_str();
+        let reach = |address| {
+            if is_wildcard(address) {
+                address_reachability(host_address).max(Reachability::Network)
+            } else {
+                address_reachability(address)
+            }
+        };
+        self.addresses().map(reach).max()
+    }
+
+    /// The `listen` option, if it has a wildcard address.
+    pub(super) fn wildcard_listen_option(&self) -> Option<&'m Setting> {
+        let listen = self.option("listen")?;
+        (self.option("unix-socket").is_none() && self.addresses().any(is_wildcard)).then_some(listen)
+    }
+
+    /// `None` if it listens on a Unix socket, or if its addresses have their own ports.
+    pub(super) fn only_tcp_port(&self) -> Option<u16> {
+        let has_one = self.option("unix-socket").is_none()
+            && self.listen_entries().all(|entry| strip_port(entry) == entry);
+        has_one.then_some(self.node.port)
+    }
+
+    /// Whether clients need a login or a certificate.
+    pub(super) fn requires_authentication(&self) -> bool {
+        let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
+        // With `ssl_verify_mode` 0, no client certificate is requested, and with 1 it is optional.
+        let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
+        logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls())
+    }
+
+    /// Whether other hosts can reach an address without TLS.
+    fn is_reachable_without_tls(&self) -> bool {
+        let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(NO_TLS_PREFIX));
+        plain.any(|address| address_reachability(strip_port(address)) > Reachability::Host)
+    }
+
+    /// The addresses that it listens on, without ports and brackets.
+    fn addresses(&self) -> impl Iterator<Item = &'m str> {
+        self.listen_entries()
+            .map(|address| strip_port(address.strip_prefix(NO_TLS_PREFIX).unwrap_or(address)))
+    }
+
+    /// The addresses that it listens on, as written.
+    fn listen_entries(&self) -> impl Iterator<Item = &'m str> {
+        let listen = self.option("listen").into_iter().flat_map(Setting::lines);
+        let lists = listen.flatten();
+        lists.flat_map(|list| list.split([',', ';'])).map(str::trim)
+    }
+}
+
+fn is_wildcard(address: &str) -> bool {
+    matches!(address, "0.0.0.0" | "::" | "*")
+}
+
+/// `10.0.0.1:11211` becomes `10.0.0.1`, and `[::1]:11211` becomes `::1`.
+fn strip_port(address: &str) -> &str {
+    if let Some(inner) = address.strip_prefix('[') {
+        return inner.split(']').next().unwrap_or(inner);
+    }
+    match address.split_once(':') {
+        Some((host, port)) if !port.contains(':') => host,
+        _ => address,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::strip_port;
+
+    #[test]
+    fn ports_and_brackets_are_removed() {
+        for address in ["10.0.0.1", "10.0.0.1:11211"] {
+            assert_eq!(strip_port(address), "10.0.0.1");
+        }
+        for address in ["::1", "[::1]", "[::1]:11211"] {
+            assert_eq!(strip_port(address), "::1");
+        }
+        assert_eq!(strip_port("cache-a"), "cache-a");
+    }
+}

@@ -1,0 +1,147 @@
+//! Helpers for rules that select, group and describe nodes.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Span, Spanned, quoted_list};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology};
+use cachewright_servers::text::sysctl::to_dotted_name;
+use cachewright_servers::value::{StartupError, file_rules, tls_startup_error};
+
+/// Groups the nodes that violate a rule by the span that causes it, so that one line gives one diagnostic. No group is
+/// empty.
+pub(super) fn group_by_span<'m>(
+    servers: NodeGroup<'m>,
+    violation_span: impl Fn(&EffectiveConfig<'m>) -> Option<Span>,
+) -> BTreeMap<Span, Vec<EffectiveConfig<'m>>> {
+    let mut groups: BTreeMap<Span, Vec<EffectiveConfig<'m>>> = BTreeMap::new();
+    for server in EffectiveConfig::for_group(servers) {
+        if let Some(span) = violation_span(&server) {
+            groups.entry(span).or_default().push(server);
+        }
+    }
+    groups
+}
+
+pub(super) fn matching_nodes<'m>(
+    servers: NodeGroup<'m>,
+    predicate: impl Fn(&EffectiveConfig<'m>) -> bool,
+) -> Vec<EffectiveConfig<'m>> {
+    EffectiveConfig::for_group(servers).filter(predicate).collect()
+}
+
+/// Combinations of settings that prevent a start, each with the first affected node.
+pub(super) fn startup_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| file_rules(server, servers.target))
+}
+
+/// Missing TLS settings, each with the first affected node.
+pub(super) fn tls_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| tls_startup_error(server, servers.target))
+}
+
+fn first_node_per_error<'m, P: IntoIterator<Item = StartupError>>(
+    servers: NodeGroup<'m>,
+    problems: impl Fn(&EffectiveConfig<'m>) -> P,
+) -> BTreeMap<StartupError, &'m Node> {
+    let mut first = BTreeMap::new();
+    for server in EffectiveConfig::for_group(servers) {
+        for problem in problems(&server) {
+            first.entry(problem).or_insert(server.node);
+        }
+    }
+    first
+}
+
+/// Names nodes for a message: the deployment if all its nodes are meant, else up to three names, else a count.
+pub(super) fn describe_nodes(nodes: &[EffectiveConfig<'_>]) -> String {
+    const MAX_LISTED_NODES: usize = 3;
+    let Some(first) = nodes.first() else { return String::new() };
+    let servers = first.group;
+    if nodes.len() == servers.nodes.len() {
+        return servers.to_string();
+    }
+    if nodes.len() > MAX_LISTED_NODES {
+        return format!("{} nodes of {servers}", nodes.len());
+    }
+    let names: Vec<&str> = nodes.iter().map(|server| server.node.id.0.as_str()).collect();
+    format!("{} of {servers}", quoted_list(&names))
+}
+
+/// The declared purpose, if it is one whose data cannot be recomputed: a store or a queue.
+pub(super) fn durable_purpose(deployment: &Deployment) -> Option<Spanned<Purpose>> {
+    deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache)
+}
+
+/// Nodes that hold copies of each other's data, starting with the initial primary.
+pub(super) fn replica_sets(deployment: &Deployment) -> Vec<Vec<EffectiveConfig<'_>>> {
+    let servers = NodeGroup::from_deployment(deployment);
+    let server = |index: &usize| servers.nodes.get(*index).map(|node| servers.config_for(node));
+    match &deployment.topology {
+        Topology::Standalone => EffectiveConfig::for_group(servers).map(|server| vec![server]).collect(),
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+            let others = (0..servers.nodes.len()).filter(|index| index != primary);
+            vec![std::iter::once(*primary).chain(others).filter_map(|index| server(&index)).collect()]
+        }
+        Topology::Cluster { shards } => {
+            let nodes = |shard: &cachewright_model::Shard| {
+                std::iter::once(&shard.primary).chain(&shard.replicas).filter_map(server).collect()
+            };
+            shards.iter().map(nodes).collect()
+        }
+    }
+}
+
+/// The servers and sentinels of each machine, indexed on first use.
+pub(super) struct ServersByMachine<'m> {
+    model: &'m Model,
+    nodes: OnceCell<BTreeMap<&'m str, Vec<EffectiveConfig<'m>>>>,
+}
+
+impl<'m> ServersByMachine<'m> {
+    pub(super) fn new(model: &'m Model) -> Self {
+        ServersByMachine { model, nodes: OnceCell::new() }
+    }
+
+    /// Includes the nodes of other hosts with the same address.
+    pub(super) fn on_host(&self, host: HostId) -> &[EffectiveConfig<'m>] {
+        let nodes = self.nodes.get_or_init(|| {
+            let mut machines: BTreeMap<&str, Vec<EffectiveConfig<'_>>> = BTreeMap::new();
+            for server in NodeGroup::all(self.model).flat_map(EffectiveConfig::for_group) {
+                machines.entry(self.model.machine_address(server.node.host)).or_default().push(server);
+            }
+            machines
+        });
+        nodes.get(self.model.machine_address(host)).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// The value of a sysctl that a host declares.
+pub(super) fn kernel_setting<'m>(model: &'m Model, host: HostId, name: &str) -> Option<&'m Spanned<String>> {
+    let sysctl = model.host(host).spec.sysctl.as_ref()?;
+    sysctl.value.0.iter().rev().find(|(key, _)| to_dotted_name(&key.value) == name).map(|(_, value)| value)
+}
+
+/// The names of the deployments or sentinel sets that the nodes belong to, sorted and without duplicates.
+pub(super) fn deployment_names<'r, 'm: 'r>(
+    nodes: impl Iterator<Item = &'r EffectiveConfig<'m>>,
+) -> Vec<&'m str> {
+    let mut names: Vec<&str> = nodes.map(|server| server.group.name.value.as_str()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// The machine whose file system a host uses: the same one for all loopback addresses.
+pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
+    if model.host(host).is_loopback() { "localhost" } else { model.machine_address(host) }
+}
+
+/// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.
+pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m SentinelSet> {
+    let index = model.sentinels.binary_search_by(|set| set.name.value.as_str().cmp(name)).ok()?;
+    let set = model.sentinels.get(index)?;
+    let hosts = set.spec.hosts.as_ref()?;
+    (set.nodes.len() == hosts.value.len()).then_some(set)
+}

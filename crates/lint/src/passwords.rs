@@ -1,0 +1,229 @@
+//! Finds the passwords in files that are not specs, so that excerpts can mask them.
+//!
+//! A server's own passwords are found in the text that it reads, and traced back. Those of probes, clients and other
+//! services are found by the words before them, in any mix of YAML, JSON and shell quoting.
+
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
+use cachewright_model::spec::is_env_var;
+use cachewright_model::spec::secrets::{is_secret_directive, mentions_secret, secret_spans_in_conf};
+use cachewright_servers::text::code_lines;
+use cachewright_servers::text::shell::is_name_char;
+
+const QUOTES: [char; 2] = ['"', '\''];
+const SECRET_NAME_PARTS: [&str; 7] = ["pass", "pwd", "secret", "token", "credential", "_key", "apikey"];
+/// A name with such an ending says where a secret is, not what it is.
+const REFERENCE_ENDINGS: [&str; 7] =
+    ["file", "name", "ref", "path", "secrets", "existingsecret", "empty_password"];
+/// How far a command's arguments are followed. It keeps the search linear.
+const MAX_COMMAND_BYTES: usize = 2000;
+const MAX_ARGUMENTS: usize = 32;
+
+/// The spans to mask for one source. They are all in real files.
+pub(crate) fn in_source(id: SourceId, sources: &Sources) -> Vec<Span> {
+    let source = sources.get(id);
+    let text = sources.mapped_source(id);
+    let mut secrets: Vec<MappedText> = find(&text).into_iter().map(|secret| text.slice_ref(secret)).collect();
+    if source.is_mapped() {
+        secrets.extend(secret_spans_in_conf(id, source).into_iter().map(|span| sources.mapped(span)));
+    }
+    secrets.iter().flat_map(|secret| as_written(secret, sources)).collect()
+}
+
+/// Where the user typed a password. References to one, such as `${PASSWORD}`, stay readable.
+pub(crate) fn as_written(password: &MappedText, sources: &Sources) -> Vec<Span> {
+    let written = password.parts().filter_map(|part| {
+        let written = sources.mapped(part.span());
+        let is_typed = match part.provenance() {
+            Provenance::Verbatim => true,
+            Provenance::Derived => {
+                written.contains(part.trim_matches(QUOTES)) && part.contains(char::is_alphanumeric)
+                    || written.starts_with('\\')
+            }
+            Provenance::Confidential | Provenance::Unknown => false,
+        };
+        Some(written.slice_ref(without_reference(&written).filter(|_| is_typed)?).span())
+    });
+    written.collect()
+}
+
+/// The secret part of a value: nothing of `$NAME` and `$(cat FILE)`, and the default of `${NAME:-default}`.
+fn without_reference(value: &str) -> Option<&str> {
+    let Some(reference) = value.trim_matches(['"', '\'', '\\']).strip_prefix('$') else { return Some(value) };
+    let reference = reference.trim_start_matches('$');
+    if let Some(inner) = reference.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+        let operator = inner.trim_start_matches(is_name_char).trim_start_matches(':');
+        let is_required = operator.is_empty() || operator.starts_with('?');
+        return (!is_required).then(|| operator.strip_prefix(['-', '=']).unwrap_or(value));
+    }
+    let name = reference.trim_matches(['(', ')']);
+    let is_variable = is_env_var(name) && !name.contains(char::is_lowercase);
+    (!is_variable && !reference.starts_with("(cat ")).then_some(value)
+}
+
+fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let is_secret = SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+        || name.ends_with("auth")
+        || name.ends_with("pw");
+    is_secret && !REFERENCE_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// The parts of `text` that look like passwords.
+fn find(text: &str) -> Vec<&str> {
+    let mut secrets = Vec::new();
+    for line in code_lines(text) {
+        secrets.extend(
+            line.find(" #").map(|start| &line[start + 1..]).filter(|comment| mentions_secret(comment)),
+        );
+        for word in line.split(|c: char| !is_name_char(c) && c != '-').filter(|word| !word.is_empty()) {
+            let start = word.as_ptr().addr() - text.as_ptr().addr();
+            let (before, after) = (&text[..start], &text[start + word.len()..]);
+            let before = &before[before.ceil_char_boundary(start.saturating_sub(MAX_COMMAND_BYTES))..];
+            secrets.extend(announced_by(
+                word,
+                before,
+                &after[..after.floor_char_boundary(MAX_COMMAND_BYTES)],
+            ));
+        }
+    }
+    secrets.retain(|secret| !["", "|", ">", "|-", ">-", "yes", "no", "true", "false"].contains(secret));
+    secrets
+}
+
+/// The passwords that follow a word.
+fn announced_by<'t>(word: &str, before: &str, after: &'t str) -> Vec<&'t str> {
+    if let Some(url) = after.strip_prefix("://") {
+        let login = url.split(char::is_whitespace).next().and_then(|url| url.rsplit_once('@'));
+        return Vec::from_iter(login.map(|(login, _)| login.split_once(':').map_or(login, |login| login.1)));
+    }
+    if before.ends_with("${") {
+        let default = after.trim_start_matches(':').strip_prefix(['-', '=']).filter(|_| is_secret_name(word));
+        return Vec::from_iter(default.and_then(|default| default.split(['}', '\n']).next()));
+    }
+    if after.starts_with('=') || after.trim_start_matches(QUOTES).starts_with(": ") {
+        return Vec::from_iter(assigned_secret(word, before, after));
+    }
+    if before.ends_with(['$', '/']) || !after.starts_with([' ', '\t', '\r', '\n', '"', '\'', ',']) {
+        return Vec::new();
+    }
+    let arguments = || arguments(after);
+    let operands = || {
+        arguments().take_while(|argument| !argument.starts_with(['|', ';']) && !argument.starts_with("--"))
+    };
+    let is_client = || before.contains("-cli") || before.contains("-benchmark");
+    match word.to_ascii_lowercase().trim_start_matches("--") {
+        "-a" if is_client() => arguments().take(1).collect(),
+        "auth" => operands().take(2).collect(),
+        "user" | "setuser" => {
+            let passwords = operands().flat_map(|rules| rules.split(' '));
+            passwords.filter_map(|rule| rule.trim_start_matches('\\').strip_prefix(['>', '<', '#'])).collect()
+        }
+        "loadmodule" => operands().skip(1).collect(),
+        "rename-command" if before.trim_end().ends_with("sentinel") => operands().skip(2).take(1).collect(),
+        "rename-command" | "auth-pass" => operands().skip(1).take(1).collect(),
+        name if !is_secret_name(name) => Vec::new(),
+        name if is_secret_directive(name)
+            || word.starts_with("--") && !name.starts_with("no-")
+            || before.ends_with("ENV ") =>
+        {
+            operands().take(1).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The value in `NAME=value` or `NAME: value`, if the name is that of a secret.
+fn assigned_secret<'t>(name: &str, before: &str, after: &'t str) -> Option<&'t str> {
+    // Kubernetes puts the name of a variable into a key of its own.
+    let has_secret_sibling = || {
+        let lines =
+            before.rsplit('\n').take(2).chain(after.lines().take(2).filter(|line| !line.contains("- ")));
+        lines.flat_map(|line| line.split("name: ").skip(1)).any(|rest| is_secret_name(split_word(rest).0))
+    };
+    if !(is_secret_name(name) || name == "value" && has_secret_sibling()) {
+        return None;
+    }
+    let value = after.split_once(['=', ':'])?.1.lines().next()?;
+    let value = if after.starts_with('=') { value } else { value.trim_start() };
+    let prefix = before.rsplit('\n').next()?.trim_matches([' ', '-', '"', '\'']);
+    let fills_line = prefix.is_empty() && !value.starts_with(['"', '\'', '$']);
+    let value = if fills_line { value.trim_end().trim_end_matches(QUOTES) } else { split_word(value).0 };
+    (after.starts_with('=') || !value.starts_with(['{', '['])).then_some(value)
+}
+
+/// The words or list items after a word, up to the end of the command.
+fn arguments(after: &str) -> impl Iterator<Item = &str> {
+    let mut rest = after;
+    let next = move || {
+        let gap = rest.trim_start_matches(QUOTES);
+        let on_line = gap.trim_start_matches([' ', '\t', '\r', ',']);
+        let next_line = on_line.trim_start_matches(['\\', '\r']).strip_prefix('\n').map(str::trim_start);
+        let word;
+        (word, rest) = match next_line.map(|line| (line, line.strip_prefix("- "))) {
+            Some((_, Some(item))) if item.starts_with(QUOTES) => split_word(item),
+            Some((_, Some(item))) => item.split_at(item.find(['\r', '\n']).unwrap_or(item.len())),
+            Some((line, None)) if gap.starts_with(',') || on_line.starts_with('\\') => split_word(line),
+            None if !on_line.is_empty() && !on_line.starts_with(']') => split_word(on_line),
+            _ => return None,
+        };
+        Some(word)
+    };
+    std::iter::from_fn(next).take(MAX_ARGUMENTS)
+}
+
+/// The first word without its quotes, and the rest.
+fn split_word(text: &str) -> (&str, &str) {
+    let line = text.lines().next().unwrap_or_default();
+    if let Some(quote) = ["\\\"", "\"", "'"].into_iter().find(|quote| line.starts_with(quote)) {
+        let inner = &line[quote.len()..];
+        let ends_word = |end: &usize| {
+            !inner[..*end].ends_with('\\')
+                && !inner[end + quote.len()..].trim_start_matches(QUOTES).starts_with(char::is_alphanumeric)
+        };
+        let end = inner.match_indices(quote).map(|(end, _)| end).find(ends_word).unwrap_or(inner.len());
+        return (&inner[..end], &text[line.len().min(end + 2 * quote.len())..]);
+    }
+    let reference_end = match line.trim_start_matches('$').chars().next() {
+        Some('{') if line.starts_with('$') => line.find('}'),
+        Some('(') if line.starts_with('$') => line.find(')'),
+        _ => None,
+    };
+    let start = reference_end.map_or(0, |end| end + 1);
+    let tail = line[start..].split([' ', '\t']).next().unwrap_or_default();
+    let tail = tail.split("\",\"").next().unwrap_or_default();
+    text.split_at(start + tail.trim_end_matches(['"', '\'', ',', ']', '}', ';']).len())
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::{MASK, Redaction};
+
+    use super::*;
+
+    /// `§` stands for a password, and everything else must stay readable.
+    #[test]
+    fn exactly_the_passwords_are_masked() {
+        for pattern in [
+            r#"args: ["--requirepass §", "--hz", "1"]"#,
+            r#"["--masterauth","§","--hz"]"#,
+            "- --requirepass\n- § §\n- --hz\n",
+            "command: redis-server --requirepass ${A:-§} --masterauth \"$$A\" --hz 1",
+            "redis-server --requirepass $(cat /run/a) --masterauth ${A:?set it}",
+            r#"test: "redis-cli --no-auth-warning -a \"§\" ping""#,
+            "test: [CMD, redis-cli, --pass, §, ping]",
+            "redis-cli ACL SETUSER app on '>§' +get",
+            "environment: {DB_PASSWORD: §, API_TOKEN: '§ §', HZ: 1}",
+            "- REDIS_PASSWORD=§ §\n- REDIS_PASSWORD_FILE=/run/a\n- ALLOW_EMPTY_PASSWORD=1",
+            "- name: HZ\n  value: 1\n- name: REDISCLI_AUTH\n  value: §\n",
+            "URL=redis://app:§@cache/0 OTHER=${DB_PASS:-§}",
+            "loadmodule a.so §\nrename-command CONFIG §\nsentinel auth-pass main §\nhz 1",
+            "ENV REDIS_PASSWORD §",
+        ] {
+            let (mut sources, text) = (Sources::default(), pattern.replace('§', "a,b#1"));
+            let id = sources.add("a", &text);
+            let redaction = Redaction::new(&sources, &in_source(id, &sources));
+            let shown = redaction.redact_span(&sources, Sources::span(id, 0..text.len()));
+            assert_eq!(shown, pattern.replace("§ §", "§").replace('§', MASK));
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! Which rules apply on which platform.
+
+use cachewright_diagnostic::{Diagnostic, Needs, Owner};
+use cachewright_model::spec::Platform;
+use cachewright_model::{Deployment, Model};
+
+/// A container must listen on all of its addresses. Its network decides who reaches it.
+const NOT_IN_CONTAINERS: [&str; 2] = ["listens-everywhere", "memcached-everywhere"];
+/// A managed service has its own certificates, replication and failover.
+const NOT_MANAGED: [&str; 3] = ["incomplete-tls", "plain-text-in-public", "setting-without-effect"];
+/// Of the rules about topologies, these concern what the user chooses on a managed service.
+const MANAGED_TOPOLOGY: [&str; 3] =
+    ["impossible-writes", "shard-without-replica", "writes-need-every-replica"];
+
+pub(super) fn applies(model: &Model, diagnostic: &Diagnostic) -> bool {
+    let rule = diagnostic.rule;
+    match owner_platform(model, diagnostic) {
+        None | Some(Platform::Hosts) => true,
+        Some(Platform::Compose | Platform::Kubernetes) => !NOT_IN_CONTAINERS.contains(&rule.name),
+        Some(Platform::Elasticache | Platform::RedisCloud) => match rule.needs {
+            Needs::Topology | Needs::Runtime => MANAGED_TOPOLOGY.contains(&rule.name),
+            _ => !NOT_MANAGED.contains(&rule.name),
+        },
+    }
+}
+
+fn owner_platform(model: &Model, diagnostic: &Diagnostic) -> Option<Platform> {
+    match diagnostic.owner.as_ref()? {
+        Owner::Sentinels(name) => {
+            Some(model.sentinels.iter().find(|set| set.name.value == *name)?.platform())
+        }
+        Owner::Deployment(name) => {
+            let server = model.deployments.iter().find(|deployment| deployment.name.value == *name);
+            let memcached = || model.memcached.iter().find(|deployment| deployment.name.value == *name);
+            server.map(Deployment::platform).or_else(|| Some(memcached()?.platform()))
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Detects a cache with `noeviction`, which rejects writes when it is full.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Model, Node, NodeGroup, Origin};
+
+use crate::rule;
+
+rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
+            continue;
+        };
+        let servers = NodeGroup::from_deployment(deployment);
+        let refusing: Vec<&Node> =
+            deployment.nodes.iter().filter(|node| never_evicts(&servers, node)).collect();
+        let Some(first) = refusing.first() else { continue };
+        let name = &deployment.name.value;
+        let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
+        let origin = servers.config_for(first).setting("maxmemory-policy").map(|setting| setting.origin);
+        let mut diagnostic = match origin.and_then(Origin::span) {
+            Some(policy) => {
+                Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
+            }
+            None => Diagnostic::new(RULE, purpose.span, title)
+                .note("`maxmemory-policy` is `noeviction` by default"),
+        };
+        if refusing.len() < deployment.nodes.len() {
+            let names: Vec<&str> = refusing.iter().map(|node| node.id.0.as_str()).collect();
+            diagnostic = diagnostic.note(format!("this affects {}", quoted_list(&names)));
+        }
+        diagnostics.push(
+            diagnostic
+                .suggest("evict the least recently used keys", "maxmemory-policy", "allkeys-lru")
+                .suggest("or, if a few keys stay popular", "maxmemory-policy", "allkeys-lfu")
+                .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\"")
+                .owned_by(name),
+        );
+    }
+}
+
+/// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
+fn never_evicts<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
+    let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
+    limited && servers.config_for(node).enum_value("maxmemory-policy") == Some("noeviction")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_standalone;
+
+    const NONE: [&str; 0] = [];
+
+    #[test]
+    fn only_a_declared_cache_must_evict() {
+        let cache = "purpose = \"cache\"\nconfig = { maxmemory = \"1gb\", save = [] }\n";
+        for (engine, version) in [("redis", "6.0"), ("redis", "8.0"), ("valkey", "9.1")] {
+            assert_eq!(check_standalone(engine, version, cache), ["cache-refuses-writes"]);
+        }
+        assert_eq!(check_standalone("redis", "7.2", "config = { maxmemory = \"1gb\" }\n"), NONE);
+        let queue = "purpose = \"queue\"\nconfig = { maxmemory = \"1gb\", appendonly = true }\n";
+        assert_eq!(check_standalone("redis", "7.2", queue), NONE);
+        let evicts = cache.replace("save", "maxmemory-policy = \"volatile-ttl\", save");
+        assert_eq!(check_standalone("redis", "7.2", &evicts), NONE);
+    }
+
+    #[test]
+    fn invalid_values_are_reported_once() {
+        let broken =
+            "purpose = \"cache\"\nconfig = { maxmemory = \"1gb\", maxmemory-policy = \"lru\", save = [] }\n";
+        assert_eq!(check_standalone("redis", "7.2", broken), ["invalid-value"]);
+    }
+}

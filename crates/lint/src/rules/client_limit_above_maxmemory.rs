@@ -1,0 +1,72 @@
+//! Detects a `maxmemory-clients` that is never reached, because `maxmemory` is reached first.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_servers::value::{Value, format_size_rounded};
+
+use crate::nodes::group_by_span;
+use crate::rule;
+
+rule!("client-limit-above-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let span = |server: &EffectiveConfig<'_>| Some(excessive_client_limit(server)?.2);
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), span) {
+            let Some((server, (clients, memory, _))) =
+                nodes.first().and_then(|server| Some((server, excessive_client_limit(server)?)))
+            else {
+                continue;
+            };
+            let name = &deployment.name.value;
+            let title = format!(
+                "`{name}` is full before it disconnects a client: `maxmemory-clients` is {clients}, `maxmemory` is {}",
+                format_size_rounded(memory)
+            );
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .related(
+                        server.setting_or_node_span("maxmemory"),
+                        "client buffers count towards this limit",
+                    )
+                    .help("write the share of it that clients may use, such as `\"5%\"`")
+                    .note("when client buffers grow, the server evicts keys or refuses writes")
+                    .owned_by(name),
+            );
+        }
+    }
+}
+
+/// If the client limit is not below `maxmemory`, returns (formatted client limit, `maxmemory`, span of the client
+/// limit).
+fn excessive_client_limit(server: &EffectiveConfig<'_>) -> Option<(String, u64, Span)> {
+    let memory = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let clients = match server.value("maxmemory-clients")? {
+        Value::Bytes(clients) if *clients >= memory => format_size_rounded(*clients),
+        Value::Percent(100) => "100%".to_owned(),
+        _ => return None,
+    };
+    Some((clients, memory, server.setting_or_node_span("maxmemory-clients")))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_standalone;
+
+    const NONE: [&str; 0] = [];
+
+    fn check_config(config: &str) -> Vec<&'static str> {
+        check_standalone("redis", "7.2", &format!("config = {{ {config} }}"))
+    }
+
+    #[test]
+    fn only_a_limit_below_maxmemory_has_an_effect() {
+        let found = ["client-limit-above-maxmemory"];
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"1023mb\""), NONE);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"1gb\""), found);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"100%\""), found);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"99%\""), NONE);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = 0"), NONE);
+        assert_eq!(check_config("maxmemory-clients = \"1gb\""), NONE);
+    }
+}

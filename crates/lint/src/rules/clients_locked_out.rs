@@ -1,0 +1,162 @@
+//! Detects servers that listen on the network while protected mode rejects every remote client.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::runtime::Runtime;
+use cachewright_model::{Deployment, Model, Node, Origin, Topology};
+
+use super::ignored_variable::{may_be_lost, password_help};
+use super::peers_locked_out;
+use crate::access::{Reachability, has_invalid_auth_settings, node_reachability, refuses_other_hosts};
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+    }
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        // If peers are refused too, `peers-locked-out` reports the same cause.
+        if peers_locked_out::first_protected_node(model, deployment).is_none() {
+            diagnostics.extend(check_deployment(model, deployment));
+        }
+    }
+}
+
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let refuses = |node: &&Node| {
+        let listens = node_reachability(model, &deployment.shared_settings, node)
+            .is_some_and(|reach| reach > Reachability::Host);
+        // Without `bind`, the operator expects the server to be local.
+        listens && deployment.setting(node, "bind").is_some() && refuses_other_hosts(deployment, node)
+    };
+    let node = deployment.nodes.iter().find(refuses)?;
+    let name = &deployment.name;
+    let title = format!(
+        "`{}` refuses clients on other hosts: protected mode is on, and the default user has no password",
+        name.value
+    );
+    let help = match deployment.topology {
+        _ if !model.has_spec => "set `requirepass`, and give the password to the clients",
+        Topology::Standalone => "declare `users`, or set `requirepass = { env = \"…\" }` under `config`",
+        _ => {
+            "declare `users` and `replication`, or one password for all: `replication = { password = { env = \"…\" } }`"
+        }
+    };
+    // A line written by hand is the best place to point at.
+    let explicit_span = ["protected-mode", "bind"].into_iter().find_map(|directive| {
+        let setting = deployment.setting(node, directive)?;
+        let is_explicit = !matches!(setting.origin, Origin::Derived(..));
+        is_explicit.then(|| setting.origin.span()).flatten()
+    });
+    let span = explicit_span.unwrap_or(name.span);
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
+        .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
+        .help(help);
+    // Only suggest this for a spec. A plain redis.conf does not show who can reach the host, so turning off protected
+    // mode could open the server to anyone.
+    if model.has_spec {
+        diagnostic = diagnostic
+            .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it");
+    }
+    Some(
+        diagnostic
+            .note("clients on other hosts get \"DENIED …\", clients on the same host get in")
+            .note("official container images have protected mode off and let everyone in")
+            .owned_by(name),
+    )
+}
+
+fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (config, port) = (server.redis()?, server.published_port());
+    let has_remote_clients =
+        port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset("unixsocket"));
+    let refuses = !server.requires_login()? && refuses_other_hosts(config.group.deployment?, config.node);
+    let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, "requirepass");
+    // Other images may be built with another default.
+    let span = server.written_at("protected-mode").or(server.runtime.image.map(|image| image.span))?;
+    let title = format!(
+        "{server} refuses clients outside its container: protected mode is on, and it has no password"
+    );
+    (has_remote_clients && refuses && !has_other_finding).then(|| {
+        Diagnostic::new(RULE, span, title)
+            .help(password_help(server))
+            .note("clients get \"DENIED …\", while a health check inside the container passes")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    const NONE: [&str; 0] = [];
+    const REFUSED: [&str; 1] = ["clients-locked-out"];
+
+    fn check_server(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
+             [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
+        ))
+    }
+
+    #[test]
+    fn a_server_that_listens_but_refuses_clients_is_found() {
+        for version in ["7.0", "7.2", "8.0"] {
+            assert_eq!(check_server(version, "10.0.0.1", ""), REFUSED);
+            assert_eq!(check_server(version, "cache.internal", ""), REFUSED);
+            assert_eq!(check_server(version, "10.0.0.1", "config.protected-mode = true\n"), REFUSED);
+            assert_eq!(check_server(version, "127.0.0.1", ""), NONE);
+            assert_eq!(check_server(version, "localhost", ""), NONE);
+            assert_eq!(check_server(version, "127.0.0.1", "config.bind = { override = \"*\" }\n"), REFUSED);
+            assert_eq!(
+                check_server(version, "10.0.0.1", "config.bind = { override = \"127.0.0.1\" }\n"),
+                NONE
+            );
+        }
+        // Before 7.0, `bind` turns protected mode off: the server is open.
+        assert_eq!(check_server("6.2", "10.0.0.1", ""), ["open-server"]);
+    }
+
+    #[test]
+    fn servers_that_accept_clients_are_not_reported() {
+        for rest in [
+            "config.requirepass = { env = \"P\" }\n",
+            "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n",
+            "config.aclfile = \"/etc/users.acl\"\n",
+            "config.user = \"metrics off -@all +ping\"\n",
+        ] {
+            assert_eq!(check_server("7.2", "10.0.0.1", rest), NONE, "{rest}");
+        }
+        assert_eq!(check_server("7.2", "10.0.0.1", "config.protected-mode = false\n"), ["open-server"]);
+    }
+
+    #[test]
+    fn replicas_on_one_host_reach_each_other_but_remote_clients_do_not() {
+        let pair = |bind: &str, address: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[redis.s]\nversion = \"7.2\"\n\
+                 topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\nsurvives = \"nothing\"\n{bind}"
+            ))
+        };
+        let everywhere = "config.bind = { override = \"0.0.0.0\" }\n";
+        assert_eq!(pair("", "127.0.0.1"), NONE);
+        assert_eq!(pair(everywhere, "127.0.0.1"), REFUSED);
+        assert_eq!(pair(everywhere, "10.0.0.1"), ["peers-locked-out"]);
+    }
+
+    #[test]
+    fn certificates_do_not_replace_a_password() {
+        let tls = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
+        assert_eq!(check_server("7.2", "10.0.0.1", tls), REFUSED);
+    }
+
+    #[test]
+    fn invalid_values_are_reported_once() {
+        for broken in
+            ["config = 3\n", "users = 3\n", "config.bind = { override = 3 }\n", "config.protected-mode = 3\n"]
+        {
+            assert_eq!(check_server("7.2", "10.0.0.1", broken).len(), 1, "{broken}");
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Detects combinations of settings with which a server does not start.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
+use cachewright_model::{Model, Node, NodeGroup};
+use cachewright_servers::value::StartupError;
+
+use crate::nodes::startup_errors;
+use crate::rule;
+
+rule!(builtin::CONTRADICTORY_SETTINGS);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        for (problem, node) in startup_errors(servers) {
+            // If the spec has a `tls` table but the build lacks TLS, `incomplete-tls` reports it.
+            if problem == StartupError::TlsNotBuilt && servers.tls_spec.is_some() {
+                continue;
+            }
+            if let Some(problem) = contradiction(problem)
+                && !servers.has_invalid(problem.directives)
+            {
+                diagnostics.push(diagnose(&servers, node, &problem));
+            }
+        }
+    }
+}
+
+/// How a contradiction is reported.
+struct Contradiction {
+    /// The directives involved, the most likely culprit first.
+    directives: &'static [&'static str],
+    description: String,
+    help: String,
+    /// The message that the server logs.
+    server_error: &'static str,
+}
+
+/// `None` if another rule reports the problem.
+fn contradiction(problem: StartupError) -> Option<Contradiction> {
+    let simple = |names, description: &str, help: &str, server_error| {
+        Some(Contradiction {
+            directives: names,
+            description: description.to_owned(),
+            help: help.to_owned(),
+            server_error,
+        })
+    };
+    match problem {
+        StartupError::TlsWithoutCertificate
+        | StartupError::TlsWithoutCa
+        | StartupError::DuplicatePort { .. } => None,
+        StartupError::TlsNotBuilt => simple(
+            &["tls-port", "tls-replication", "tls-cluster"],
+            "uses TLS, but is built without it",
+            "declare a build with TLS (`build = { tls = true }`), or remove the directive",
+            "Failed finding TLS support.",
+        ),
+        StartupError::ReplicaofInCluster => simple(
+            &["replicaof", "cluster-enabled"],
+            "has `replicaof`, which cluster nodes refuse",
+            "remove `replicaof`: in a cluster, replicas follow the primary of their shard",
+            "replicaof directive not allowed in cluster mode",
+        ),
+        StartupError::UsersAndAclFile => simple(
+            &["user", "aclfile"],
+            "has users both in its configuration and in an ACL file",
+            "declare them under `users`: the ACL file follows from there",
+            "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid",
+        ),
+        StartupError::ClusterBusPortTooHigh { port, max } => Some(Contradiction {
+            directives: &["port", "tls-port", "cluster-port", "tls-cluster"],
+            description: format!(
+                "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
+            ),
+            help: format!(
+                "use a port up to {max}, or set the port of the bus with `cluster-port` (7.0 and later)"
+            ),
+            server_error: "Redis port number too high.",
+        }),
+        StartupError::ListensNowhere => simple(
+            &["port", "tls-port", "bind", "unixsocket"],
+            "does not listen anywhere: it has no port, TLS port or Unix socket, or no address",
+            "give it a port and an address, or a `unixsocket`",
+            "Configured to not listen anywhere, exiting.",
+        ),
+        StartupError::ClusterWithoutAddress => simple(
+            &["bind", "cluster-enabled"],
+            "is a cluster node without an address to listen on",
+            "remove `bind`, or give it an address",
+            "No bind address is configured, but it is required for the Cluster bus.",
+        ),
+    }
+}
+
+fn diagnose(servers: &NodeGroup<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
+    let mut spans = problem.directives.iter().filter_map(|name| {
+        let setting = node.overrides.get(name).or_else(|| servers.shared_settings.get(name))?;
+        Some((*name, setting.origin.span()?))
+    });
+    let title = format!("{servers} {}", problem.description);
+    let (first, primary_span) = spans.next().unwrap_or(("", node.span));
+    let mut diagnostic = Diagnostic::new(RULE, primary_span, title).help(&problem.help);
+    for (name, span) in spans.filter(|(_, span)| *span != primary_span) {
+        diagnostic = diagnostic.related(span, format!("`{name}` is set here"));
+    }
+    if !first.is_empty() && !diagnostic.related.is_empty() {
+        diagnostic = diagnostic.label(format!("`{first}` is set here"));
+    }
+    diagnostic = diagnostic.note(format!("the server does not start: \"{}\"", problem.server_error));
+    diagnostic.owned_by(servers.owner())
+}

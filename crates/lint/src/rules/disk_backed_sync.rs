@@ -1,0 +1,50 @@
+//! Detects full syncs that write the snapshot to a disk that is declared as slow.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::Disk;
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+
+const SETTING: &str = "repl-diskless-sync";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+        let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
+        let through_disk = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.bool_equals(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
+        };
+        for (setting_span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), through_disk) {
+            let title = format!("full syncs of {} go through a slow disk", describe_nodes(&nodes));
+            let mut diagnostic = Diagnostic::new(RULE, setting_span, title).suggest(
+                "send the data straight to the replicas",
+                SETTING,
+                true,
+            );
+            if let Some(span) = nodes.first().and_then(|server| server.value_span(SETTING)) {
+                diagnostic = diagnostic.related(disk.span, "the disk is slow").unsafe_fix(span, "true");
+            } else {
+                diagnostic = diagnostic.note(format!("`{SETTING}` is off by default before 7.0"));
+            }
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn later_versions_do_not_use_the_disk() {
+        let later = Example::failing(super::RULE).spec.replace("version = \"6.2\"", "version = \"7.0\"");
+        assert_eq!(rule_names(&later), [""; 0]);
+        let off = later.replace("appendonly = true", "appendonly = true\nrepl-diskless-sync = false");
+        assert_eq!(rule_names(&off), ["disk-backed-sync"]);
+        assert_eq!(rule_names(&off.replace("\"slow\"", "\"fast\"")), [""; 0]);
+    }
+}

@@ -1,0 +1,34 @@
+//! Detects replicas of durable data that flush it before a full sync has succeeded.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
+use crate::rule;
+
+rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+
+const SETTING: &str = "repl-diskless-load";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+        let Some(purpose) = durable_purpose(deployment) else { continue };
+        let violation_span = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.span(SETTING).filter(|_| server.has_flag(SETTING, "flush-before-load"))
+        };
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+            let title =
+                format!("as a replica, {} drops its data before it has new data", describe_nodes(&nodes));
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .related(purpose.span, "the purpose is set here")
+                .suggest_at(
+                    nodes[0].value_span(SETTING),
+                    "load from the network only if there is nothing to lose",
+                    SETTING,
+                    "on-empty-db",
+                )
+                .note("if the primary dies during a full sync, no server has all the data");
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Detects Sentinel settings with which a failover always runs into its timeout.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Help};
+use cachewright_model::{Deployment, Model, Monitor};
+
+use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
+use crate::rule;
+
+rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
+
+/// Sentinel asks for `INFO` once a second during a failover (sentinelSendPeriodicCommands).
+const MIN_TIMEOUT_MS: i64 = 1000;
+
+const DEFAULT_TIMEOUT_MS: i64 = 180_000;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for (deployment, monitor, _) in monitored_deployments(model) {
+        let replicas = deployment.nodes.len().saturating_sub(1);
+        diagnostics.extend(check_timeout(deployment, monitor));
+        // A single replica is promoted, so no replica is left to resync.
+        if deployment.all_nodes_resolved && replicas > 1 {
+            diagnostics.extend(check_parallel_syncs(deployment, monitor));
+        }
+    }
+}
+
+fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
+    let name = &deployment.name.value;
+    let (number, span) = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
+        .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
+    let title =
+        format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
+    // A value below 600 (ten minutes in seconds) was probably meant as seconds instead of milliseconds.
+    let seconds = if (1..600).contains(&number) { number } else { 60 };
+    let suggestion = sentinel_suggestion(monitor, "failover-timeout", i128::from(seconds) * 1000);
+    Some(
+        Diagnostic::new(RULE, span, title)
+            .help(Help::new(format!("wait {seconds} seconds"), suggestion))
+            .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
+            .owned_by(name),
+    )
+}
+
+fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
+    let name = &deployment.name.value;
+    let (number, span) =
+        numeric_sentinel_setting(deployment, monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
+    let timeout = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
+        .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
+    let title = format!(
+        "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
+        timeout / 1000
+    );
+    Some(
+        Diagnostic::new(RULE, span, title)
+            .help(Help::new(
+                "sync one replica at a time, the default",
+                sentinel_suggestion(monitor, "parallel-syncs", 1),
+            ))
+            .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
+            .owned_by(name),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    fn check_settings(settings: &str) -> Vec<&'static str> {
+        rule_names(&Example::passing(super::RULE).spec.replace("parallel-syncs = 1", settings))
+    }
+
+    #[test]
+    fn the_minimums_are_one_second_and_one_parallel_sync() {
+        assert_eq!(check_settings("parallel-syncs = -1"), ["endless-failover"]);
+        assert_eq!(check_settings("failover-timeout = 999"), ["endless-failover"]);
+        assert_eq!(check_settings("failover-timeout = 1000"), [""; 0]);
+        assert_eq!(check_settings("failover-timeout = 5000, down-after-milliseconds = 10000"), [""; 0]);
+    }
+
+    #[test]
+    fn a_single_replica_is_promoted_and_needs_no_sync() {
+        let spec = Example::failing(super::RULE)
+            .spec
+            .replace("replicas = [\"cache-b\", \"cache-c\"]", "replicas = [\"cache-b\"]");
+        assert_eq!(rule_names(&spec), [""; 0]);
+    }
+}

@@ -1,0 +1,85 @@
+//! Detects a container that is meant to keep its data, but saves it outside of any persistent volume.
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::runtime::{Mount, Platform, Runtime, Storage};
+use cachewright_model::{EffectiveConfig, Model};
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("ephemeral-data", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+
+/// Directives whose files explain a volume.
+const OTHER_FILES: [&str; 6] =
+    ["logfile", "unixsocket", "aclfile", "tls-cert-file", "cluster-config-file", "pidfile"];
+/// Directives that name data files, which can be mounted one by one.
+const DATA_FILES: [&str; 3] = ["appenddirname", "appendfilename", "dbfilename"];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (runtime, config, dir) = (server.runtime, server.redis()?, server.data_dir()?);
+    // Whoever mounts a tmpfs or an `emptyDir` there knows that it is temporary.
+    let is_mounted = match server.data_mount() {
+        Some(mount) => runtime.image.is_none_or(|image| image.span != mount.span),
+        None => runtime.read_only_root.is_some(),
+    };
+    let is_below_dir = |mount: &Mount| mount.path.starts_with(&dir) && dir.parent().is_some();
+    let mut files =
+        runtime.mounts.iter().filter(|mount| is_below_dir(mount)).filter_map(|mount| mount.path.file_name());
+    let is_mounted = is_mounted
+        || files.any(|name| DATA_FILES.iter().any(|setting| config.text(setting) == name.to_str()));
+    let has_other_finding = !runtime.missing_dirs.is_empty() || !runtime.unused_config_files.is_empty();
+    if !runtime.is_container() || is_mounted || has_other_finding || !config.persists()? {
+        return None;
+    }
+    // Nothing can be mounted at the root, so there the server has to move instead.
+    let (is_root, dir) = (dir.parent().is_none(), dir.display());
+    let volume = runtime.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
+    let (diagnostic, target) = if let Some(volume) = volume {
+        let title =
+            format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
+        (Diagnostic::new(RULE, volume.span, title), "the volume")
+    } else {
+        let title = format!("{server} saves its data in {dir}, where no volume is mounted");
+        (Diagnostic::new(RULE, requested_persistence(server, &config)?, title), "a volume")
+    };
+    let next_step = if is_root { "set `dir` to its path".to_owned() } else { format!("mount that at {dir}") };
+    let diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));
+    Some(diagnostic.note(match runtime.platform {
+        Platform::Kubernetes => "it starts empty after every restart",
+        _ => "it starts empty after `docker compose down`",
+    }))
+}
+
+fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -> bool {
+    let files = OTHER_FILES.iter().filter_map(|name| config.text(name)).map(Path::new);
+    let mut files = files.chain(runtime.config_file.iter().map(|file| file.as_path()));
+    let path = &mount.path;
+    let looks_like_data = path.starts_with("/var/lib")
+        || path.ends_with("bitnami")
+        || path.ends_with("redis")
+        || path.to_string_lossy().contains("data");
+    let has_other_purpose = path
+        .iter()
+        .any(|part| ["etc", "conf", "log", "logs", "run", "appendonlydir"].iter().any(|name| part == *name));
+    mount.storage == Storage::Persistent
+        && !(mount.is_read_only || mount.is_single_file || has_other_purpose)
+        && looks_like_data
+        && !files.any(|file| file.starts_with(path))
+}
+
+/// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, and the cluster
+/// tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
+fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
+    let aof = server.written_at("appendonly").filter(|_| config.bool_equals("appendonly", true));
+    let rdb = server.written_at("save").filter(|_| config.saves_snapshots());
+    let is_standalone = config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
+    aof.or(rdb).filter(|_| {
+        is_standalone && server.runtime.config_file.is_none() && !server.runtime.is_in_disposable_stack
+    })
+}

@@ -1,0 +1,58 @@
+//! Detects deployments where every enabled user has all commands and all keys.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Deployment, Model, User};
+
+use crate::access::has_invalid_auth_settings;
+use crate::rule;
+
+rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let is_enabled = |user: &&User| user.derived_from.is_none() && deployment.permissions(user).enabled;
+        let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
+        let Some(first) = users.first() else { continue };
+        if !users.iter().all(|user| user.rules_valid && is_admin(deployment, user)) {
+            continue;
+        }
+        let name = &deployment.name.value;
+        let title = match users.len() {
+            1 => format!("the only user of `{name}` has full access"),
+            count => format!("all {count} users of `{name}` have full access"),
+        };
+        diagnostics.push(
+            Diagnostic::new(RULE, first.name.span, title)
+                .help("give applications only the keys and commands that they use: `~session:* +@read +@write -@dangerous`")
+                .owned_by(name),
+        );
+    }
+}
+
+fn is_admin(deployment: &Deployment, user: &User) -> bool {
+    let permissions = deployment.permissions(user);
+    permissions.root.all_keys && permissions.root.has_all_commands()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    #[test]
+    fn one_limited_user_is_enough() {
+        let admin = "users.admin = { passwords = { env = \"A\" }, rules = \"~* +@all\" }\n";
+        let app = "users.app = { passwords = { env = \"B\" }, rules = \"~a:* +@read\" }\n";
+        let check_users = |users: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\nlints.everybody-is-admin = \"warn\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+                 [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{users}"
+            ))
+        };
+        assert_eq!(check_users(admin), ["everybody-is-admin"]);
+        assert_eq!(check_users(&format!("{admin}{app}")), [""; 0]);
+        assert_eq!(
+            check_users(&format!("{admin}{}", app.replace("~a:* +@read", "off ~a +@read"))),
+            ["everybody-is-admin"]
+        );
+    }
+}

@@ -1,0 +1,29 @@
+//! Detects keyspaces that hold the only copy of their data under an `allkeys-*` eviction policy.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Model, NodeGroup};
+
+use crate::rule;
+
+rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for (keyspace, deployment) in model.keyspaces_with_deployments() {
+        let must_survive = !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_cache();
+        if let Some(policy) =
+            NodeGroup::from_deployment(deployment).find_eviction_policy("allkeys").filter(|_| must_survive)
+        {
+            let title = format!(
+                "`{}` has no `ttl` and no source, but `{}` can delete it",
+                keyspace.name.value, policy.value
+            );
+            let help = "use a `volatile-…` policy or another deployment; or set a `ttl` if it may be lost";
+            diagnostics.push(
+                Diagnostic::new(RULE, keyspace.name.span, title)
+                    .related(policy.span, "the policy")
+                    .help(help)
+                    .owned_by(&deployment.name),
+            );
+        }
+    }
+}

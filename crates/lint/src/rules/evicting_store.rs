@@ -1,0 +1,82 @@
+//! Detects stores and queues with an `allkeys-*` eviction policy, which silently deletes their data.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Model, Node, NodeGroup};
+
+use crate::rule;
+
+rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
+            continue;
+        };
+        let servers = NodeGroup::from_deployment(deployment);
+        let mut reported: Vec<Span> = Vec::new();
+        for node in &deployment.nodes {
+            let Some(policy) = evicting_policy(&servers, node, purpose.value) else { continue };
+            let span = servers.config_for(node).setting_or_node_span("maxmemory-policy");
+            if reported.contains(&span) {
+                continue;
+            }
+            reported.push(span);
+            let (name, kind) = (&deployment.name.value, purpose.value.name());
+            let title =
+                format!("the {kind} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .related(purpose.span, format!("declared as a {kind} here"))
+                    .suggest(
+                        "refuse writes when the server is full, so that clients notice",
+                        "maxmemory-policy",
+                        "noeviction",
+                    )
+                    .note("no client gets an error: only the counter `evicted_keys` grows")
+                    .owned_by(name),
+            );
+        }
+    }
+}
+
+/// The policy of a node that deletes keys that must stay. `unlimited-memory` reports nodes without a limit.
+fn evicting_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
+    let has_maxmemory = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
+    servers.config_for(node).enum_value("maxmemory-policy").filter(|policy| {
+        has_maxmemory
+            && (policy.starts_with("allkeys-") || purpose == Purpose::Queue && *policy != "noeviction")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_standalone;
+
+    const NONE: [&str; 0] = [];
+
+    fn check_policy(purpose: &str, policy: &str, limit: &str) -> Vec<&'static str> {
+        let rest = format!(
+            "profiles = [\"p\"]\n{purpose}\nconfig = {{ maxmemory = \"{limit}\", save = [], appendonly = true }}\n\
+             [profiles.p.config]\nmaxmemory-policy = \"{policy}\""
+        );
+        check_standalone("redis", "7.2", &rest)
+    }
+
+    #[test]
+    fn only_a_cache_may_evict_any_key() {
+        for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random"] {
+            assert_eq!(check_policy("purpose = \"store\"", policy, "1gb"), ["evicting-store"]);
+            assert_eq!(check_policy("purpose = \"queue\"", policy, "1gb"), ["evicting-store"]);
+            assert_eq!(check_policy("purpose = \"cache\"", policy, "1gb"), NONE);
+            assert_eq!(check_policy("", policy, "1gb"), NONE);
+        }
+        assert_eq!(check_policy("purpose = \"store\"", "volatile-lru", "1gb"), NONE);
+        assert_eq!(check_policy("purpose = \"store\"", "noeviction", "1gb"), NONE);
+    }
+
+    #[test]
+    fn without_a_limit_nothing_is_evicted() {
+        assert_eq!(check_policy("purpose = \"store\"", "allkeys-lru", "0"), ["unlimited-memory"]);
+    }
+}

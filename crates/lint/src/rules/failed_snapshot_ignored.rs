@@ -1,0 +1,50 @@
+//! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
+use crate::rule;
+
+rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+
+const SETTING: &str = "stop-writes-on-bgsave-error";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Some(purpose) = durable_purpose(deployment) else { continue };
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+            let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .related(purpose.span, "the purpose is set here")
+                .suggest_at(
+                    nodes[0].value_span(SETTING),
+                    "use an append-only file, or stop writes when a snapshot fails",
+                    SETTING,
+                    true,
+                )
+                .note("a crash then loses everything since the last successful snapshot");
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}
+
+/// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    server.span(SETTING).filter(|_| server.is_rdb_only() && server.bool_equals(SETTING, false))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn an_append_only_file_is_enough() {
+        let check_config = |config: &str| {
+            rule_names(&Example::failing(super::RULE).spec.replace("save = [\"60 1\"]", config))
+        };
+        assert_eq!(check_config("appendonly = true"), [""; 0]);
+        assert_eq!(check_config("save = []\nappendonly = true"), [""; 0]);
+    }
+}

@@ -1,0 +1,71 @@
+//! Detects caches that, by default, reject all writes after a failed snapshot.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+
+const SETTING: &str = "stop-writes-on-bgsave-error";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
+            continue;
+        };
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), |server| {
+            violation_span(server, purpose.span)
+        }) {
+            let by_default = nodes.iter().all(|server| server.span("save").is_none());
+            let title = format!(
+                "a failed snapshot stops writes to {}, which is only a cache",
+                describe_nodes(&nodes)
+            );
+            let mut diagnostic = Diagnostic::new(RULE, span, title)
+                .help(format!("write `{SETTING} = false`, or `save = []` if it may start empty"))
+                .note("after a full disk or a refused fork, every write fails with \"MISCONF …\"");
+            if span != purpose.span {
+                diagnostic = diagnostic.related(purpose.span, "declared as a cache here");
+            }
+            if by_default {
+                diagnostic =
+                    diagnostic.note("`save` is `[\"3600 1\", \"300 100\", \"60 10000\"]` by default");
+            }
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}
+
+/// The span of `save` (or else of `purpose`), if the server takes snapshots and leaves `stop-writes-on-bgsave-error` at
+/// its default of `yes`. An explicit `yes` in the spec is taken as deliberate, and is not reported.
+fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
+    let saves = server.save_points().is_some_and(|points| !points.is_empty());
+    let stops = server.setting(SETTING).is_none() && server.bool_equals(SETTING, true);
+    (saves && stops).then(|| server.span("save").unwrap_or(purpose))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn only_the_default_is_reported() {
+        let check_config = |config: &str| {
+            let config = format!("[redis.pages.config]\n{config}");
+            rule_names(&Example::failing(super::RULE).spec.replace("[redis.pages.config]", &config))
+        };
+        assert_eq!(check_config("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
+        assert_eq!(check_config("stop-writes-on-bgsave-error = true"), [""; 0]);
+        assert_eq!(check_config("save = []"), [""; 0]);
+    }
+
+    #[test]
+    fn redis_6_0_saves_nothing_by_default() {
+        let spec = Example::failing(super::RULE).spec.replace("version = \"7.2\"", "version = \"6.0\"");
+        assert_eq!(rule_names(&spec), [""; 0]);
+    }
+}

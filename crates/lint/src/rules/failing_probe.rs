@@ -1,0 +1,51 @@
+//! Detects a health check that uses a port or protocol which the server does not answer.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::runtime::{Probe, ProbeAction, Runtime};
+
+use crate::rule;
+use crate::runtime::{HostedServer, Listeners};
+
+rule!("failing-probe", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let listeners = server.listeners().filter(|_| !super::ignored_variable::may_be_lost(server, "port"))?;
+    let mut failing = server
+        .runtime
+        .probes
+        .iter()
+        .filter_map(|probe| Some((probe, mismatch(probe, listeners, server.runtime)?)));
+    let (probe, (reason, help)) = failing.next()?;
+    let title = format!("the {} of {server} always fails: {reason}", probe.kind);
+    let diagnostic = Diagnostic::new(RULE, probe.span, title).help(help).note(probe.kind.effect_of_failure());
+    Some(
+        failing
+            .fold(diagnostic, |diagnostic, (other, _)| diagnostic.related(other.span, "this one fails too")),
+    )
+}
+
+/// Why a probe fails, and what to do.
+fn mismatch(probe: &Probe, listeners: Listeners, runtime: &Runtime) -> Option<(String, &'static str)> {
+    let (ProbeAction::Tcp { port } | ProbeAction::Http { port } | ProbeAction::Cli { port, .. }) =
+        probe.action;
+    if !listeners.contains(port) {
+        let reason = format!("it connects to port {port}, but the server listens on {listeners}");
+        return runtime.is_alone_on_network().then_some((reason, "point it at the server's port or socket"));
+    }
+    let (reason, help) = match (&probe.action, listeners.tls == Some(port)) {
+        (ProbeAction::Http { .. }, _) => ("does not speak HTTP", "use `tcpSocket` or `exec`"),
+        (ProbeAction::Cli { uses_tls: false, .. }, true) => {
+            ("needs TLS", "add `--tls` and the certificates to the probe")
+        }
+        (ProbeAction::Cli { uses_tls: true, .. }, false) => {
+            ("does not use TLS", "remove `--tls` from the probe")
+        }
+        _ => return None,
+    };
+    Some((format!("port {port} {reason}"), help))
+}

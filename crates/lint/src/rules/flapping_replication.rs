@@ -1,0 +1,105 @@
+//! Detects a replication timeout that is not longer than the ping period, so idle links keep breaking.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::failover::replication_groups;
+use cachewright_model::{Model, Node, NodeGroup};
+
+use crate::rule;
+
+rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+
+const PING_PERIOD: &str = "repl-ping-replica-period";
+const TIMEOUT: &str = "repl-timeout";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
+        let servers = NodeGroup::from_deployment(deployment);
+        if replicates && !servers.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"]) {
+            diagnostics.extend(check_servers(&servers));
+        }
+    }
+}
+
+/// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
+fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    let numbers = |name| {
+        let nodes = servers.nodes.iter();
+        nodes.filter_map(move |node| Some((servers.config_for(node).number(name)?, node)))
+    };
+    // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
+    let (ping, primary) = numbers(PING_PERIOD).max_by_key(|(number, _)| *number)?;
+    let (timeout, replica) = numbers(TIMEOUT).min_by_key(|(number, _)| *number)?;
+    if ping < timeout {
+        return None;
+    }
+    let title = if ping > timeout {
+        format!(
+            "replication of {servers} breaks after {timeout} seconds without writes: pings only come every {ping}"
+        )
+    } else {
+        format!(
+            "one late ping breaks replication of {servers}: `{TIMEOUT}` and `{PING_PERIOD}` are both {ping} seconds"
+        )
+    };
+    let is_set =
+        |node: &Node, name| node.overrides.get(name).or_else(|| servers.shared_settings.get(name)).is_some();
+    let (node, name, other, other_name) = if is_set(primary, PING_PERIOD) {
+        (primary, PING_PERIOD, replica, TIMEOUT)
+    } else {
+        (replica, TIMEOUT, primary, PING_PERIOD)
+    };
+    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(name), title);
+    if is_set(other, other_name) {
+        diagnostic = diagnostic.related(
+            servers.config_for(other).setting_or_node_span(other_name),
+            format!("`{other_name}` is set here"),
+        );
+    } else {
+        diagnostic = diagnostic
+            .note(format!("`{other_name}` is {} by default", servers.config_for(other).number(other_name)?));
+    }
+    if ping == timeout {
+        diagnostic.level = Level::Warning;
+    }
+    Some(
+        diagnostic
+            .help(format!("keep `{PING_PERIOD}` well below `{TIMEOUT}`; the defaults are 10 and 60"))
+            .note(
+                "the replica disconnects (\"MASTER timeout: no data nor PING received...\") and syncs again",
+            )
+            .owned_by(servers.owner()),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::example::Example;
+    use crate::testing::diagnose;
+
+    fn level(config: &str) -> Option<Level> {
+        let spec = Example::failing(super::RULE).spec.replace("repl-ping-replica-period = 120", config);
+        let found = diagnose(&spec);
+        assert!(found.len() < 2, "{found:?}");
+        found.first().map(|diagnostic| diagnostic.level)
+    }
+
+    #[test]
+    fn defaults_count_too() {
+        assert_eq!(level("repl-ping-replica-period = 59"), None);
+        assert_eq!(level("repl-ping-replica-period = 60"), Some(Level::Warning));
+        assert_eq!(level("repl-ping-replica-period = 61"), Some(Level::Error));
+        assert_eq!(level("repl-timeout = 9"), Some(Level::Error));
+        assert_eq!(level("repl-timeout = 11"), None);
+        assert_eq!(level("repl-timeout = 100\nrepl-ping-replica-period = 90"), None);
+    }
+
+    #[test]
+    fn servers_without_replicas_are_not_affected() {
+        let standalone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+            topology = \"standalone\"\nhosts = [\"a\"]\nconfig.repl-timeout = 5\n";
+        assert!(diagnose(standalone).is_empty());
+    }
+}

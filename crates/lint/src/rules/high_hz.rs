@@ -1,0 +1,25 @@
+//! Detects an `hz` so high that background tasks waste CPU time.
+
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::Model;
+
+use crate::rule;
+use crate::threshold::{Condition, Threshold};
+
+rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+
+/// The server's own documentation advises against higher values.
+const MAX_HZ: i128 = 100;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    Threshold {
+        rule: RULE,
+        setting: "hz",
+        fails_if: Condition::Above(MAX_HZ),
+        title: |servers, hz| format!("{servers} runs its background tasks {hz} times a second"),
+        help: "use the default",
+        suggested_value: 10.into(),
+        note: None,
+    }
+    .check(model, diagnostics);
+}

@@ -1,0 +1,102 @@
+//! Detects a `requirepass` that has no effect because ACL rules define the default user.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Deployment, Model, Node, Origin, Setting};
+
+use crate::access::{default_user, has_invalid_auth_settings, is_non_empty};
+use crate::rule;
+
+rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
+    }
+}
+
+fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
+    let password = deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting))?;
+    let span = password.origin.span().unwrap_or(node.span);
+    let name = &deployment.name.value;
+    let is_explicit =
+        |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
+    if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
+        let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
+                .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
+                .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`");
+        if model.has_spec {
+            diagnostic = diagnostic.help("or declare the users under `users`: the file follows from there");
+        }
+        return Some(
+            diagnostic
+                .note("without that line, clients need no password, though CONFIG GET still prints this one")
+                .owned_by(name),
+        );
+    }
+    let user = default_user(deployment).filter(|_| !has_invalid_auth_settings(deployment))?;
+    // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
+    // password, so that password does take effect.
+    let inherits_password = user.derived_from.is_some()
+        && deployment.spec.users.is_empty()
+        && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
+    if inherits_password || matches!(password.origin, Origin::Derived(..)) {
+        return None;
+    }
+    let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
+    let (label, help) = if !model.has_spec {
+        (
+            "the default user is declared here",
+            "give the user `default` this password in its ACL rules, then remove this line",
+        )
+    } else if user.derived_from.is_none() {
+        ("the default user is declared here", "remove it, and give `default` its `passwords`")
+    } else if deployment.spec.users.is_empty() {
+        (
+            "the ACL file follows from this and is the same for all nodes",
+            "set it for the whole deployment, or remove it",
+        )
+    } else {
+        (
+            "with users declared, the default user is off",
+            "remove it, or declare `users.default` with this password in its `passwords`",
+        )
+    };
+    Some(
+        Diagnostic::new(RULE, span, title)
+            .related(user.name.span, label)
+            .help(help)
+            .note("a server with an ACL file takes the default user's password from that file")
+            .owned_by(name),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    fn check_with(rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
+        ))
+    }
+
+    #[test]
+    fn declared_users_override_the_password() {
+        let none: [&str; 0] = [];
+        let password = "config.requirepass = { env = \"P\" }\n";
+        let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
+        let users = "users.app = { passwords = { env = \"A\" }, rules = \"~* +get\" }\n";
+        assert_eq!(
+            check_with(&format!("{password}{login}")),
+            none,
+            "the default user is written out with it"
+        );
+        assert_eq!(check_with("replication = { password = { env = \"R\" } }\n"), none);
+        assert_eq!(check_with(&format!("{password}{login}{users}")), ["ignored-requirepass"]);
+        assert_eq!(check_with(&format!("nodes.b.{password}{login}")), ["ignored-requirepass"]);
+        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* +@all\" }\n";
+        assert_eq!(check_with(&format!("{password}{login}{default_user_toml}")), ["ignored-requirepass"]);
+    }
+}

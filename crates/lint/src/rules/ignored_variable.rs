@@ -1,0 +1,97 @@
+//! Detects an environment variable that is meant to configure the server, but that nothing reads.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_model::Model;
+
+use crate::rule;
+use crate::runtime::{HostedServer, Program};
+
+rule!("ignored-variable", group: Settings, level: Warning, enabled: ByDefault, needs: Runtime);
+
+/// The names that people expect to work after `REDIS_` or `VALKEY_`, by directive. `None` stands for any directive.
+const VARIABLES: [(Option<&str>, &[&str]); 7] = [
+    (Some("requirepass"), &["PASSWORD", "PASSWORD_FILE", "PASS", "REQUIREPASS", "HOST_PASSWORD"]),
+    (Some("maxmemory"), &["MAXMEMORY", "MAX_MEMORY"]),
+    (Some("maxmemory-policy"), &["MAXMEMORY_POLICY", "MAX_MEMORY_POLICY"]),
+    (Some("appendonly"), &["APPENDONLY", "AOF_ENABLED"]),
+    (Some("replicaof"), &["MASTER_HOST", "PRIMARY_HOST"]),
+    (Some("rename-command"), &["DISABLE_COMMANDS"]),
+    (None, &["ARGS", "EXTRA_FLAGS"]),
+];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let Some(server) = HostedServer::new(model) else { return };
+    // `open-server` reports the password of a server that others can reach.
+    let is_open = super::open_server::public_entry(&server).is_some();
+    let mut ignored =
+        ignored_variables(&server).filter(|(_, directive)| !is_open || *directive != Some("requirepass"));
+    let Some((variable, directive)) = ignored.next() else { return };
+    let name = &variable.value;
+    let (effect, help) = match directive {
+        Some("requirepass") => (", so it has no password", password_help(&server)),
+        Some(directive) => {
+            ("", format!("set `{directive}` in its command or configuration file, or remove the variable"))
+        }
+        None => ("", "move these options into its command, or remove the variable".to_owned()),
+    };
+    let mut diagnostic = Diagnostic::new(RULE, variable.span, format!("{server} ignores `{name}`{effect}"))
+        .help(help)
+        .note("the server reads no settings from its environment, and neither does anything that starts it");
+    for (other, _) in ignored {
+        diagnostic = diagnostic.related(other.span, "also ignored");
+    }
+    if ignored_variables(&server)
+        .any(|(_, directive)| matches!(directive, None | Some("appendonly" | "replicaof")))
+    {
+        diagnostic = diagnostic
+            .note("back up its data first: a restart that turns on `appendonly` or `replicaof` discards it");
+    }
+    diagnostics.push(diagnostic);
+}
+
+/// Each unused variable with its directive, unless that is set in another way.
+fn ignored_variables<'m>(
+    server: &HostedServer<'m>,
+) -> impl Iterator<Item = (&'m Spanned<String>, Option<&'static str>)> {
+    server.runtime.unused_variables.iter().filter_map(|variable| {
+        server.redis()?;
+        let suffix = variable.strip_prefix("REDIS_").or_else(|| variable.strip_prefix("VALKEY_"))?;
+        let (directive, _) = *VARIABLES.iter().find(|(_, suffixes)| suffixes.contains(&suffix))?;
+        let is_missing = match directive {
+            Some("requirepass") => server.requires_login() == Some(false),
+            // A primary often shares the variables of its replicas.
+            Some("replicaof") if server.runtime.flags_variable.is_some() => false,
+            Some(directive) => server.is_unset(directive),
+            None => true,
+        };
+        is_missing.then_some((variable, directive))
+    })
+}
+
+pub(super) fn ignored_password<'m>(server: &HostedServer<'m>) -> Option<&'m Spanned<String>> {
+    ignored_variables(server)
+        .find(|(_, directive)| *directive == Some("requirepass"))
+        .map(|(variable, _)| variable)
+}
+
+/// Whether a directive may be in a variable or file that never reaches the server, which is then the one finding.
+pub(super) fn may_be_lost(server: &HostedServer<'_>, name: &str) -> bool {
+    !server.runtime.unused_config_files.is_empty()
+        || ignored_variables(server).any(|(_, directive)| directive.is_none_or(|directive| directive == name))
+}
+
+/// How to give this server a password.
+pub(super) fn password_help(server: &HostedServer<'_>) -> String {
+    let variable = server.runtime.image.and_then(|image| image.value.password_variable.as_ref());
+    let step = match (server.program, server.runtime.flags_variable, variable) {
+        (Program::Memcached(_), ..) => "turn on SASL or `--auth-file`".to_owned(),
+        _ if server.runtime.declares_default_user => "set it in the ACL rules of `user default`".to_owned(),
+        (_, Some(_), Some(variable)) => format!("set `{variable}`"),
+        (_, Some(flags), None) => format!("pass it with `--requirepass` in `{flags}`"),
+        _ if server.runtime.config_file.is_some() || server.runtime.is_managed => {
+            "set `requirepass`".to_owned()
+        }
+        _ => "pass it with `--requirepass` in the command".to_owned(),
+    };
+    format!("give its clients a password, and {step}")
+}

@@ -1,0 +1,70 @@
+//! Detects a quorum below 1 or above the number of sentinels.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Model, Monitor, SentinelSet, Topology};
+
+use crate::failover::{majority, sentinel_count};
+use crate::rule;
+
+rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let Some(sentinel_set) =
+            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)
+        else {
+            continue;
+        };
+        let sentinels = sentinel_count(sentinel_set);
+        if sentinel_set.spec.hosts.is_none() || is_quorum_reachable(monitor, sentinel_set) {
+            continue;
+        }
+        let (name, quorum) = (&deployment.name.value, monitor.quorum.value);
+        let diagnostic = if quorum < 1 {
+            let title = format!("the quorum of `{name}` is {quorum}, but must be 1 or greater");
+            Diagnostic::new(RULE, monitor.quorum.span, title)
+                .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
+        } else {
+            let subject =
+                if model.has_spec { format!("`{}`", sentinel_set.name.value) } else { "it".to_owned() };
+            let title = format!(
+                "{quorum} sentinels must agree that the primary of `{name}` is down, but {subject} only has {sentinels}"
+            );
+            let hosts = sentinel_set.spec.hosts.as_ref().map_or(sentinel_set.name.span, |hosts| hosts.span);
+            Diagnostic::new(RULE, monitor.quorum.span, title)
+                .related(hosts, "the sentinels")
+                .note("no failover would ever start")
+        };
+        let help = format!("write {}, a majority", majority(sentinels));
+        diagnostics.push(diagnostic.help(help).owned_by(name));
+    }
+}
+
+/// Whether the quorum is at least 1, and no more than the number of sentinels in the sentinel set.
+pub(super) fn is_quorum_reachable(monitor: &Monitor, sentinel_set: &SentinelSet) -> bool {
+    usize::try_from(monitor.quorum.value)
+        .is_ok_and(|quorum| (1..=sentinel_count(sentinel_set)).contains(&quorum))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn quorums_from_one_to_all_are_possible() {
+        for (quorum, expected) in [
+            (-1, "impossible-quorum"),
+            (0, "impossible-quorum"),
+            (1, "quorum-of-one"),
+            (3, "high-quorum"),
+            (4, "impossible-quorum"),
+        ] {
+            let rules = rule_names(
+                &Example::passing(super::RULE).spec.replace("quorum = 2", &format!("quorum = {quorum}")),
+            );
+            assert_eq!(rules, [expected], "{quorum}");
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, pluralize};
+use cachewright_model::{Deployment, Model, NodeGroup, Topology};
+
+use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
+use crate::rule;
+
+rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model
+        .deployments
+        .iter()
+        .filter(|deployment| deployment.all_nodes_resolved && requires_replicas_to_write(deployment))
+    {
+        diagnostics.append(check_deployment(deployment));
+    }
+}
+
+/// Reports one finding per spec line that sets `min-replicas-to-write`.
+fn check_deployment(deployment: &Deployment) -> Diagnostics {
+    let servers = NodeGroup::from_deployment(deployment);
+    let mut diagnostics = Diagnostics::default();
+    let mut reported: Vec<Span> = Vec::new();
+    for (node, replica_count) in possible_primaries(deployment) {
+        let span = servers.config_for(node).setting_or_node_span(SETTING);
+        let required = min_replicas_to_write(&servers.config_for(node))
+            .and_then(|required| usize::try_from(required).ok());
+        let Some(required) =
+            required.filter(|required| *required > replica_count && !reported.contains(&span))
+        else {
+            continue;
+        };
+        reported.push(span);
+        let name = &deployment.name.value;
+        let subject = if node.overrides.get(SETTING).is_some() {
+            format!("`{}` of `{name}`", node.id)
+        } else {
+            format!("`{name}`")
+        };
+        let title = format!(
+            "{subject} refuses all writes: `{SETTING}` is {required}, but {}",
+            describe_replicas(deployment, replica_count)
+        );
+        let help = match replica_count {
+            0 => "remove it".to_owned(),
+            1 => "add replicas, or remove it".to_owned(),
+            _ => format!("lower it to {}, or add replicas", replica_count - 1),
+        };
+        diagnostics.push(
+            Diagnostic::new(RULE, span, title)
+                .help(help)
+                .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
+                .owned_by(name),
+        );
+    }
+    diagnostics
+}
+
+const SETTING: &str = "min-replicas-to-write";
+
+/// Describes the replica count for a message, such as "each primary has 2 replicas".
+pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {
+    let replicas =
+        if replica_count == 0 { "no replicas".to_owned() } else { pluralize(replica_count, "replica") };
+    match deployment.topology {
+        Topology::Standalone => "standalone servers have no replicas".to_owned(),
+        Topology::Cluster { .. } => format!("each primary has {replicas}"),
+        Topology::Replicated { .. } | Topology::Sentinel { .. } => format!("its primary has {replicas}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    fn check_min_replicas(number: u8, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "{}{rest}",
+            Example::failing(super::RULE).spec.replace("write = 3", &format!("write = {number}"))
+        ))
+    }
+
+    const NONE: [&str; 0] = [];
+
+    #[test]
+    fn needing_every_replica_is_another_rule() {
+        assert_eq!(check_min_replicas(0, ""), NONE);
+        assert_eq!(check_min_replicas(1, ""), NONE);
+        assert_eq!(check_min_replicas(2, ""), ["writes-need-every-replica"]);
+        assert_eq!(check_min_replicas(3, ""), ["impossible-writes"]);
+        assert_eq!(check_min_replicas(3, "min-replicas-max-lag = 0\n"), ["min-replicas-off"]);
+    }
+
+    #[test]
+    fn standalone_servers_refuse_all_writes() {
+        let standalone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+            topology = \"standalone\"\nhosts = [\"a\"]\nconfig.min-replicas-to-write = 1\n";
+        assert_eq!(rule_names(standalone), ["impossible-writes"]);
+    }
+
+    #[test]
+    fn only_nodes_that_can_be_promoted_count() {
+        let spec = &Example::passing(super::RULE).spec;
+        let with_priority = |priority: u8| {
+            format!(
+                "{spec}\n[redis.sessions.nodes.cache-c.config]\nmin-replicas-to-write = 3\nreplica-priority = {priority}\n"
+            )
+        };
+        assert_eq!(rule_names(&with_priority(100)), ["impossible-writes"]);
+        assert_eq!(rule_names(&with_priority(0)), NONE);
+    }
+}

@@ -1,0 +1,246 @@
+//! Detects TLS setups that cannot work: missing certificates, a build without TLS, or peers that disagree.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::TlsSpec;
+use cachewright_model::{Deployment, Model, Monitor, NodeGroup, SentinelSet, Tls, Topology};
+use cachewright_servers::value::StartupError;
+
+use crate::nodes::tls_errors;
+use crate::rule;
+
+rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        if let Some(diagnostic) = check_build(&servers) {
+            diagnostics.push(diagnostic);
+            continue;
+        }
+        diagnostics.append(check_certificates(model, &servers));
+        if let Some(deployment) = servers.deployment {
+            diagnostics.append(check_plaintext_links(deployment));
+            diagnostics.append(check_nodes_agree(&servers));
+        }
+    }
+    for deployment in &model.deployments {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
+        let sentinel_set =
+            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value);
+        diagnostics.append(
+            sentinel_set
+                .and_then(|sentinel_set| check_sentinels_agree(deployment, monitor, sentinel_set))
+                .into_iter()
+                .collect(),
+        );
+    }
+}
+
+/// Reports a `tls` table in the spec for servers that were built without TLS support.
+fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
+    let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
+    let title = format!("{servers} has a TLS table, but is built without TLS");
+    Some(
+        Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
+            .related(build, "the build is declared here")
+            .help("remove the table, or run a build with TLS")
+            .owned_by(servers.owner()),
+    )
+}
+
+/// The span of `cert-file`, because underlining the whole table would take too much space.
+fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
+    tls.cert_file.as_ref().map_or(table, |file| file.span)
+}
+
+/// Reports a missing certificate, key or CA, without which the server does not start.
+fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
+    const TLS_SETTINGS: [&str; 8] = [
+        "tls-port",
+        "tls-replication",
+        "tls-cluster",
+        "tls-auth-clients",
+        "tls-cert-file",
+        "tls-key-file",
+        "tls-ca-cert-file",
+        "tls-ca-cert-dir",
+    ];
+    let mut diagnostics = Diagnostics::default();
+    if servers.has_invalid(&TLS_SETTINGS) {
+        return diagnostics;
+    }
+    // A table without its certificate or key is already reported as `missing-key`.
+    if servers.tls_spec.is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
+        return diagnostics;
+    }
+    for (problem, node) in tls_errors(*servers) {
+        let enabling_setting =
+            TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
+        let cause =
+            enabling_setting.map_or(node.span, |name| servers.config_for(node).setting_or_node_span(name));
+        let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
+        let diagnostic = match problem {
+            StartupError::TlsWithoutCertificate => {
+                let title = format!("{servers} uses TLS without a certificate and its key");
+                Diagnostic::new(RULE, cause, title)
+                    .help(if model.has_spec {
+                        "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`"
+                    } else {
+                        "set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`"
+                    })
+                    .note("the server does not start: \"No tls-cert-file configured!\"")
+            }
+            StartupError::TlsWithoutCa => {
+                let title = format!("{servers} checks certificates, but has no CA to check them with");
+                let help = if model.has_spec {
+                    "add `ca-cert-file` or `ca-cert-dir` to the table"
+                } else {
+                    "set `tls-ca-cert-file` or `tls-ca-cert-dir`"
+                };
+                Diagnostic::new(RULE, span, title)
+                    .help(help)
+                    .note("client certificates are checked by default; those of primaries and other nodes always are")
+            }
+            _ => continue,
+        };
+        diagnostics.push(diagnostic.owned_by(servers.owner()));
+    }
+    diagnostics
+}
+
+/// Reports replication or a cluster bus that is configured without TLS although the servers only have a TLS port.
+fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
+    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
+    if tls.has_plain_port {
+        return diagnostics;
+    }
+    let has_replicas = deployment.nodes.len() > 1 && !matches!(deployment.topology, Topology::Standalone);
+    let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let flags = [
+        (spec.replication.filter(|flag| !flag.value && has_replicas), "replication", "replicas would"),
+        (spec.cluster_bus.filter(|flag| !flag.value && in_cluster), "cluster-bus", "the nodes would"),
+    ];
+    for (flag, key, senders) in flags {
+        let Some(flag) = flag else { continue };
+        let title =
+            format!("`{key}` of `{}` does not use TLS, but no plain port is open", deployment.name.value);
+        diagnostics.push(
+            Diagnostic::new(RULE, flag.span, title)
+                .help(format!(
+                    "remove `{key} = false`, or add `port = …` to the table for a TLS port next to the plain one"
+                ))
+                .note(format!("{senders} send plain text to a TLS port"))
+                .owned_by(&deployment.name),
+        );
+    }
+    diagnostics
+}
+
+/// Reports a deployment in which `tls-replication` or `tls-cluster` is on for some nodes and off for others.
+fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
+    let switches = ["tls-replication", "tls-cluster"];
+    for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
+        let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).bool_equals(name, true));
+        let plaintext_node =
+            servers.nodes.iter().find(|node| !servers.config_for(node).bool_equals(name, true));
+        let (Some(tls_node), Some(plaintext_node)) = (tls_node, plaintext_node) else { continue };
+        let title = format!("`{name}` is on for `{}`, but off for `{}`", tls_node.id, plaintext_node.id);
+        diagnostics.push(
+            Diagnostic::new(RULE, servers.config_for(plaintext_node).setting_or_node_span(name), title)
+                .related(servers.config_for(tls_node).setting_or_node_span(name), "on here")
+                .help("remove it, and use one TLS table for all nodes")
+                .owned_by(servers.owner()),
+        );
+    }
+    diagnostics
+}
+
+/// Reports sentinels that use TLS while the servers they monitor do not, or the other way round.
+fn check_sentinels_agree(
+    deployment: &Deployment,
+    monitor: &Monitor,
+    sentinel_set: &SentinelSet,
+) -> Option<Diagnostic> {
+    let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
+    let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&sentinel_set.tls));
+    let both_built_with_tls = deployment.target.build.tls && sentinel_set.target.build.tls;
+    if servers == sentinels || !both_built_with_tls {
+        return None;
+    }
+    let (name, set_name) = (&deployment.name.value, &sentinel_set.name.value);
+    let (title, help) = if servers {
+        (
+            format!("`{name}` replicates over TLS, but its sentinels `{set_name}` do not use it"),
+            format!("give `[sentinels.{set_name}]` a TLS table, or watch `{name}` with other sentinels"),
+        )
+    } else {
+        (
+            format!("the sentinels `{set_name}` use TLS, but `{name}` does not"),
+            format!("give `{name}` a TLS table, or watch it with sentinels without one"),
+        )
+    };
+    let tls_span = if servers { deployment.tls } else { sentinel_set.tls };
+    let tls_table = if servers { &deployment.spec.tls } else { &sentinel_set.spec.tls };
+    let tls_span =
+        tls_table.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
+    let mut diagnostic = Diagnostic::new(RULE, monitor.sentinel_set.span, title).help(help);
+    if let Some(tls_span) = tls_span {
+        diagnostic = diagnostic.related(tls_span, "TLS is declared here");
+    }
+    Some(
+        diagnostic
+            .note("sentinels use TLS for all servers or for none, and know replicas by the port that replication uses")
+            .owned_by(name),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
+
+    fn check_with_sentinels(sentinel_set: &str, deployment: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\"]\n{sentinel_set}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
+             sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"nothing\"\n{deployment}"
+        ))
+    }
+
+    #[test]
+    fn sentinels_and_servers_have_to_agree() {
+        let none: [&str; 0] = [];
+        assert_eq!(check_with_sentinels("", ""), none);
+        assert_eq!(check_with_sentinels(TABLE, TABLE), none);
+        assert_eq!(check_with_sentinels(TABLE, ""), ["incomplete-tls"]);
+        assert_eq!(check_with_sentinels("", TABLE), ["incomplete-tls"]);
+    }
+
+    #[test]
+    fn plain_replication_needs_a_plain_port() {
+        let plain = TABLE.replace(" }", ", replication = false }");
+        assert_eq!(check_with_sentinels("", &plain), ["incomplete-tls"]);
+        let both = TABLE.replace(" }", ", replication = false, port = 6380 }");
+        assert!(check_with_sentinels("", &both).is_empty());
+    }
+
+    #[test]
+    fn a_build_without_tls_is_one_finding() {
+        for version in ["6.2", "7.0", "7.2", "8.0"] {
+            let text = Example::passing(super::RULE).spec.replace("7.2", version);
+            let rules = rule_names(&format!("{text}build = {{ tls = false }}\n"));
+            assert_eq!(rules, ["incomplete-tls"], "{version}");
+        }
+    }
+
+    #[test]
+    fn replication_needs_a_ca_too() {
+        let table = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }\n";
+        assert_eq!(check_with_sentinels(TABLE, table), ["incomplete-tls"]);
+    }
+}

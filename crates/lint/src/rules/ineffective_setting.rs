@@ -1,0 +1,157 @@
+//! Detects cluster settings outside a cluster, and settings that a cluster ignores.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
+use cachewright_model::{Model, NodeGroup, Origin, Setting, SettingValue};
+use cachewright_servers::catalog::{DirectiveGroup, SettingOwner, directive};
+use cachewright_servers::value::Value;
+
+use crate::rule;
+
+rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let servers = NodeGroup::from_deployment(deployment);
+        if servers.has_invalid(&["cluster-enabled"]) {
+            continue;
+        }
+        let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
+        for setting in deployment.shared_settings.list().chain(per_node) {
+            let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
+            // Specs based on a packaged redis.conf are full of lines that only repeat the default.
+            if servers.is_default(setting) {
+                continue;
+            }
+            let Some(no_effect) = check_setting(&servers, setting) else { continue };
+            let title = format!("`{}` has no effect in {servers}: {}", setting.name, no_effect.reason);
+            let diagnostic = Diagnostic::new(RULE, span, title);
+            let diagnostic = no_effect.note.into_iter().fold(diagnostic, Diagnostic::note);
+            let diagnostic = match no_effect.help {
+                Some(help) => diagnostic.help(help),
+                None => diagnostic.help("remove it").fix_by_removing(span),
+            };
+            diagnostics.push(
+                match deployment.spec.topology {
+                    Some(topology) => diagnostic.related(topology.span, "the topology is set here"),
+                    None => diagnostic,
+                }
+                .owned_by(servers.owner()),
+            );
+        }
+    }
+}
+
+/// Why a setting has no effect, and what to do instead.
+struct NoEffect {
+    reason: &'static str,
+    /// `None` if the line can simply be removed.
+    help: Option<Help>,
+    note: Option<&'static str>,
+}
+
+fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
+    let directive = setting.directive?;
+    if !servers.in_cluster() {
+        let is_cluster =
+            servers.nodes.iter().any(|node| servers.config_for(node).bool_equals("cluster-enabled", true));
+        let is_cluster_setting =
+            directive.group == DirectiveGroup::Cluster && directive.owner == SettingOwner::Operator;
+        return (is_cluster_setting && !is_cluster && directive.name != "cluster-enabled").then_some(
+            NoEffect {
+                reason: "it is not a cluster",
+                help: match directive.name {
+                    "cluster-replica-no-failover" => Some(Help::new(
+                        "use the setting that Sentinel reads",
+                        Suggestion::set("replica-priority", 0),
+                    )),
+                    "cluster-databases" => Some("write `databases` instead".into()),
+                    _ => None,
+                },
+                note: None,
+            },
+        );
+    }
+    match directive.name {
+        "replica-priority" => Some(NoEffect {
+            reason: "only Sentinel reads it",
+            help: Some(Help::new(
+                "remove it, or keep the node from being promoted",
+                Suggestion::set("cluster-replica-no-failover", true),
+            )),
+            note: Some("a cluster promotes the replica with the newest data, even one with priority 0"),
+        }),
+        "databases" => check_databases(servers, setting),
+        _ => None,
+    }
+}
+
+fn check_databases(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
+    let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
+    if number <= 1 || super::many_databases::reports_database_count(servers, "databases", number) {
+        return None;
+    }
+    let has_cluster_databases = directive(servers.target, "cluster-databases")
+        .is_some_and(|definition| definition.at(servers.target.versions.first).is_some());
+    Some(if has_cluster_databases {
+        NoEffect {
+            reason: "in a cluster, `cluster-databases` sets the number, by default 1",
+            help: Some("write `cluster-databases`, or remove it".into()),
+            note: Some("by default, SELECT 1 is refused: \"DB index is out of range\""),
+        }
+    } else {
+        NoEffect {
+            reason: "a cluster has one database",
+            help: None,
+            note: Some("SELECT 1 is refused: \"SELECT is not allowed in cluster mode\""),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{check_standalone, rule_names};
+
+    fn cluster(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
+             topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\n{config}\n"
+        ))
+    }
+
+    fn standalone(config: &str) -> Vec<&'static str> {
+        check_standalone("redis", "7.2", config)
+    }
+
+    const NONE: [&str; 0] = [];
+    const FOUND: [&str; 1] = ["ineffective-setting"];
+
+    #[test]
+    fn a_cluster_has_one_database_in_every_version() {
+        for (engine, version) in [("redis", "6.0"), ("redis", "8.0"), ("valkey", "8.1"), ("valkey", "9.1")] {
+            assert_eq!(cluster(engine, version, "config.databases = 4"), FOUND, "{engine} {version}");
+            assert_eq!(cluster(engine, version, "config.databases = 16"), NONE, "{engine} {version}");
+            assert_eq!(cluster(engine, version, "config.databases = 1"), NONE, "{engine} {version}");
+        }
+        assert_eq!(cluster("valkey", "9.1", "config.cluster-databases = 16"), NONE);
+        // `many-databases` already reports it.
+        assert_eq!(cluster("redis", "7.0", "config.databases = 1_000_000"), ["many-databases"]);
+    }
+
+    #[test]
+    fn each_setting_needs_its_topology() {
+        assert_eq!(cluster("redis", "7.2", "config.replica-priority = 0"), FOUND);
+        assert_eq!(standalone("config.replica-priority = 0"), NONE);
+        assert_eq!(standalone("config.cluster-node-timeout = 5000"), FOUND);
+        assert_eq!(
+            standalone("config.cluster-node-timeout = 5000\nconfig.cluster-enabled = { override = true }"),
+            NONE
+        );
+        assert_eq!(standalone("nodes.a.config.cluster-migration-barrier = 2"), FOUND);
+    }
+
+    #[test]
+    fn settings_in_profiles_are_ignored() {
+        let profile = "profiles = [\"p\"]\n[profiles.p.config]\ncluster-node-timeout = 5000";
+        assert_eq!(standalone(profile), NONE);
+    }
+}

@@ -1,0 +1,44 @@
+//! Detects deployments whose keyspaces are estimated to need more than the memory limit.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::sizing::{Sizing, estimate};
+use cachewright_servers::value::format_bytes;
+
+use crate::rule;
+
+rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(estimate(model).iter().filter_map(check_deployment));
+}
+
+fn check_deployment(sizing: &Sizing<'_>) -> Option<Diagnostic> {
+    #[allow(clippy::cast_precision_loss, reason = "it is compared with an estimate")]
+    let (needed, limit) = (sizing.per_server(), sizing.limit? as f64);
+    if needed.high <= limit || sizing.keyspaces.is_empty() {
+        return None;
+    }
+    let title = format!(
+        "the keyspaces of `{}` need {needed} on a server that has {}",
+        sizing.deployment.value,
+        format_bytes(limit)
+    );
+    let spread = |size: &&cachewright_model::sizing::KeyspaceSizing<'_>| {
+        size.per_server().high - size.per_server().low
+    };
+    let least_known = sizing.keyspaces.iter().max_by(|a, b| spread(a).total_cmp(&spread(b)));
+    let help = match least_known.filter(|size| needed.low <= limit && !size.missing.is_empty()) {
+        Some(size) => format!(
+            "declare `{}` in `{}` for a closer estimate, or add memory",
+            size.missing[0], size.keyspace.name.value
+        ),
+        None => "add memory or servers, or store less".to_owned(),
+    };
+    let mut diagnostic =
+        Diagnostic::new(RULE, sizing.deployment.span, title).help(help).owned_by(sizing.deployment);
+    diagnostic.notes.extend(sizing.keyspaces.iter().map(|size| {
+        format!("`{}`: {} × {} = {}", size.keyspace.name.value, size.keys, size.per_key, size.per_server())
+    }));
+    Some(diagnostic.note("`cachewright check --memory` shows the whole sum"))
+}

@@ -1,0 +1,51 @@
+//! Detects `logfile stdout`, which creates a file of that name instead of logging to standard output.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_servers::value::Value;
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+
+const SETTING: &str = "logfile";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        for (span, nodes) in group_by_span(servers, stream_logfile_span) {
+            let title =
+                format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .suggest_at(nodes[0].value_span(SETTING), "log to standard output, the default", SETTING, "")
+                .note("the file is in the data folder and never rotated, and the journal stays empty");
+            diagnostics.push(diagnostic.owned_by(servers.owner()));
+        }
+    }
+}
+
+/// The span of a `logfile` that is the name of a standard stream.
+pub(super) fn stream_logfile_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let Some(Value::Text(text)) = server.value(SETTING) else { return None };
+    let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
+    server.span(SETTING).filter(|_| is_stream)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn a_path_to_the_stream_is_fine() {
+        let check_logfile = |file: &str| {
+            rule_names(&Example::failing(super::RULE).spec.replace("\"stdout\"", &format!("\"{file}\"")))
+        };
+        for file in ["/dev/stdout", "/var/log/redis/stdout", "redis.log", ""] {
+            assert_eq!(check_logfile(file), [""; 0], "{file}");
+        }
+        for file in ["STDOUT", "stderr"] {
+            assert_eq!(check_logfile(file), ["log-file-called-stdout"], "{file}");
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Detects a default user that may not replay the transactions in the AOF.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, User};
+use cachewright_servers::catalog::{Engine, Version};
+
+use crate::access::has_invalid_auth_settings;
+use crate::rule;
+
+rule!("lost-transactions", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
+
+/// Measured: 6.2.6 and 8.6.2 keep the transactions, 7.0.15 to 8.0.2 lose them. So does Valkey up to 9.1.0.
+const AFFECTED_REDIS: std::ops::Range<Version> = Version::new(7, 0, 0)..Version::new(8, 6, 0);
+/// One write command for each common type.
+const WRITES: [&str; 6] = ["set", "hset", "lpush", "sadd", "zadd", "xadd"];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let is_checked = |deployment: &&Deployment| {
+        let (engine, versions) = (deployment.target.engine, deployment.target.versions);
+        let is_affected = engine != Engine::Redis
+            || versions.last >= AFFECTED_REDIS.start && versions.first < AFFECTED_REDIS.end;
+        is_affected && deployment.managed.is_none() && !has_invalid_auth_settings(deployment)
+    };
+    let deployments = model.deployments.iter().filter(is_checked);
+    diagnostics.extend(deployments.filter_map(|deployment| check_deployment(model, deployment)));
+}
+
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let aof = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
+        .find(|server| server.bool_equals("appendonly", true))?
+        .span("appendonly")?;
+    let default = deployment.user("default").filter(|user| user.rules_valid)?;
+    let replay = &deployment.permissions(default).root;
+    let writes_more = |user: &&User| {
+        let own = deployment.permissions(user);
+        let is_refused = |command: &&str| {
+            own.root.allows(command, None)
+                && !(replay.allows(command, None) && (replay.all_keys || replay.includes(&own.root)))
+        };
+        own.enabled && WRITES.iter().any(is_refused)
+    };
+    let writer = deployment.users.iter().find(writes_more)?;
+    let help = match (deployment.permissions(default).enabled, model.has_spec) {
+        (true, _) => {
+            "move the clients of `default` to another user; then turn it off, with the rules `~* &* +@all`"
+        }
+        (false, true) => "write `users.default = { enabled = false, rules = \"~* &* +@all\" }`",
+        (false, false) => "keep it off, but with all permissions: `user default off ~* &* +@all`",
+    };
+    let title = format!("a restart loses the transactions and scripts of `{}`", writer.name.value);
+    let diagnostic = Diagnostic::new(RULE, default.name.span, title)
+        .related(aof, "the AOF is turned on here")
+        .help(help)
+        .note("the server replays them with the permissions of the default user, and skips what that may not do");
+    Some(diagnostic.owned_by(&deployment.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{rule_names, standalone_spec};
+
+    #[test]
+    fn the_default_user_must_be_able_to_write_what_others_do() {
+        let is_reported = |version, default: &str| {
+            let lines = format!(
+                "config.appendonly = true\nusers.app = {{ passwords.env = 'A', rules = '~a:* +@write' }}\n{default}"
+            );
+            rule_names(&standalone_spec("redis", version, &lines)).contains(&"lost-transactions")
+        };
+        let off = "users.default.enabled = false";
+        assert!(is_reported("7.4", off) && !is_reported("6.2", off) && !is_reported("8.6", off));
+        assert!(!is_reported("7.4", ""));
+        for (rules, expected) in [
+            ("~* +@read", true),
+            ("~b:* +@all", true),
+            ("~a:* +@all", false),
+            ("~* +@all -@dangerous", false),
+        ] {
+            let default = format!("users.default = {{ passwords.env = 'B', rules = '{rules}' }}");
+            assert_eq!(is_reported("7.4", &default), expected, "{rules}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Detects an `hz` so low that one cycle of deleting expired keys blocks clients noticeably.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("low-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+
+const SETTING: &str = "hz";
+const EFFORT: &str = "active-expire-effort";
+/// The longest active expiry cycle that is not reported. `hz = 5` gives this with the default `active-expire-effort`.
+const MAX_CYCLE_MS: i128 = 50;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+            let Some(first) = nodes.first() else { continue };
+            let (Some(hz), Some(cycle_ms)) = (first.number(SETTING), expire_cycle_ms(first)) else {
+                continue;
+            };
+            let title = format!(
+                "with `{SETTING}` at {hz}, deleting expired keys can block all clients of {} for {cycle_ms} ms",
+                describe_nodes(&nodes)
+            );
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .suggest_at(first.value_span(SETTING), "use the default", SETTING, 10)
+                .note("deleting may take a quarter of each second, split into `hz` slices");
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}
+
+/// The span of an `hz` that makes expiry cycles too long.
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    server.span(SETTING).filter(|_| expire_cycle_ms(server).is_some_and(|cycle_ms| cycle_ms > MAX_CYCLE_MS))
+}
+
+/// Milliseconds that one cycle of deleting expired keys may take: 25% of `1 / hz` seconds, plus 2% for each step of
+/// `active-expire-effort` (`activeExpireCycle` in expire.c).
+fn expire_cycle_ms(server: &EffectiveConfig<'_>) -> Option<i128> {
+    let (hz, effort) = (server.number(SETTING)?, server.number(EFFORT)?);
+    (hz > 0).then(|| 10 * (25 + 2 * (effort - 1)) / hz)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::{diagnose, rule_names};
+
+    fn check_config(config: &str) -> Vec<&'static str> {
+        rule_names(&Example::failing(super::RULE).spec.replace("hz = 1", config))
+    }
+
+    #[test]
+    fn long_expiry_cycles_are_reported() {
+        assert_eq!(check_config("hz = 4"), ["low-hz"]);
+        assert_eq!(check_config("hz = 5"), [""; 0]);
+        assert_eq!(check_config("hz = 0"), ["reinterpreted-value"]);
+        assert_eq!(check_config("hz = 5\nactive-expire-effort = 10"), ["low-hz"]);
+        assert_eq!(check_config("hz = 10\nactive-expire-effort = 10"), [""; 0]);
+    }
+
+    #[test]
+    fn the_title_says_how_long() {
+        let found = diagnose(&Example::failing(super::RULE).spec);
+        assert!(found[0].title.ends_with("for 250 ms"), "{}", found[0].title);
+    }
+}

@@ -1,0 +1,264 @@
+//! Detects a host or zone that holds so many sentinels or cluster primaries that its failure leaves no majority for a
+//! failover.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::failover::{can_be_primary, can_be_promoted};
+use cachewright_model::spec::Survives;
+use cachewright_model::{Deployment, Model, SentinelSet, Shard, Topology};
+
+use crate::access::{Reachability, address_reachability};
+use crate::failover::{
+    FailureDomain, FaultTolerance, MIN_SENTINELS, ReplicationGroupsByHost, failure_domains, fault_tolerance,
+    majority, sentinel_hosts_span,
+};
+use crate::nodes::sentinel_set;
+use crate::rule;
+
+rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    // Among files, only the sentinels have to be complete.
+    let is_placed = |Deployment { nodes, all_nodes_resolved, .. }: &&Deployment| {
+        if model.has_spec {
+            *all_nodes_resolved
+        } else {
+            nodes.len() > 1 && nodes.iter().all(|node| model.is_host_known(node))
+        }
+    };
+    for deployment in model.deployments.iter().filter(is_placed) {
+        diagnostics.extend(check_deployment(model, deployment));
+    }
+}
+
+/// Reports the first host or zone whose failure leaves no majority. Hosts come first, because they are more specific.
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let tolerance = fault_tolerance(deployment);
+    if tolerance == FaultTolerance::Nothing {
+        return None;
+    }
+    let groups = ReplicationGroupsByHost::new(deployment);
+    let check_domains = |kind: Survives| {
+        failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
+            Topology::Sentinel { monitor, .. } => check_sentinels(
+                deployment,
+                sentinel_set(model, &monitor.sentinel_set)?,
+                domain,
+                kind,
+                tolerance,
+            ),
+            // Deployments that declare `survives` are left to the rule `does-not-survive`.
+            Topology::Cluster { shards } if tolerance == FaultTolerance::Undeclared => {
+                check_single_machine(model, deployment, domain, kind)
+                    .or_else(|| check_primaries(deployment, shards, &groups, domain, kind))
+            }
+            _ => None,
+        })
+    };
+    let zones = (tolerance == FaultTolerance::Undeclared).then_some(Survives::Zone);
+    [Some(Survives::Host), zones].into_iter().flatten().find_map(|kind| {
+        let diagnostic = check_domains(kind)?;
+        Some(if model.has_spec { suggest_lower_survives(diagnostic, kind) } else { diagnostic })
+    })
+}
+
+fn check_sentinels(
+    deployment: &Deployment,
+    set: &SentinelSet,
+    domain: &FailureDomain<'_>,
+    kind: Survives,
+    tolerance: FaultTolerance,
+) -> Option<Diagnostic> {
+    let total = set.nodes.len();
+    let count_in_domain = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
+    if total < MIN_SENTINELS || total - count_in_domain >= majority(total) {
+        return None;
+    }
+    let mut candidates = deployment.nodes.iter().filter(|node| can_be_primary(deployment, node));
+    let candidate_in_domain = candidates.clone().find(|node| domain.contains(node));
+    let has_candidate_elsewhere = candidates.any(|node| !domain.contains(node));
+    let name = &deployment.name.value;
+    let (title, note) = match candidate_in_domain {
+        Some(node) if has_candidate_elsewhere && tolerance == FaultTolerance::Undeclared => (
+            format!(
+                "{} takes down {count_in_domain} of {total} sentinels and `{}` of `{name}`, so there is no failover",
+                domain.describe_failure(),
+                node.id
+            ),
+            "without them, no replica elsewhere is promoted",
+        ),
+        None => (
+            format!(
+                "{} takes down {count_in_domain} of {total} sentinels, so `{name}` has no failover until they are back",
+                domain.describe_failure()
+            ),
+            "the primary keeps working unless it fails too",
+        ),
+        Some(_) => return None,
+    };
+    let diagnostic = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
+        .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
+        .note(format!("a failover needs {} of {total} votes; {note}", majority(total)));
+    Some(diagnostic.owned_by(name))
+}
+
+/// Reports a cluster on a single machine, unless its loopback address marks it as a development or test setup.
+fn check_single_machine(
+    model: &Model,
+    deployment: &Deployment,
+    domain: &FailureDomain<'_>,
+    kind: Survives,
+) -> Option<Diagnostic> {
+    let host = deployment.nodes.first()?.host;
+    let is_single_machine =
+        kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
+    if !is_single_machine || address_reachability(model.machine_address(host)) == Reachability::Host {
+        return None;
+    }
+    let (name, host) = (&deployment.name.value, &model.host(host).name.value);
+    let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
+    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
+        .help("list three or more hosts, so that no failure takes down half of the primaries");
+    Some(diagnostic.owned_by(name))
+}
+
+fn hosts_span(deployment: &Deployment) -> Span {
+    deployment.spec.hosts.as_ref().map_or(deployment.name.span, |hosts| hosts.span)
+}
+
+fn check_primaries(
+    deployment: &Deployment,
+    shards: &[Shard],
+    groups: &ReplicationGroupsByHost<'_>,
+    domain: &FailureDomain<'_>,
+    kind: Survives,
+) -> Option<Diagnostic> {
+    let (total, count_in_domain) = (shards.len(), groups.primaries_in(domain));
+    if total < super::too_few_masters::MIN_PRIMARIES || total - count_in_domain >= majority(total) {
+        return None;
+    }
+    let node = |index: &usize| deployment.nodes.get(*index);
+    let failed = |shard: &&Shard| node(&shard.primary).is_some_and(|primary| domain.contains(primary));
+    let has_surviving_replica = |shard: &Shard| {
+        let mut replicas = shard.replicas.iter().filter_map(node);
+        replicas.any(|replica| !domain.contains(replica) && can_be_promoted(deployment, replica))
+    };
+    shards.iter().filter(failed).find(|shard| has_surviving_replica(shard))?;
+    let name = &deployment.name.value;
+    let title = format!(
+        "{} takes down {count_in_domain} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
+        domain.describe_failure()
+    );
+    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
+        .help(format!(
+            "list three or more {}s, so that no failure takes down half of the primaries",
+            kind.name()
+        ))
+        .note(format!("a replica needs the votes of {} of {total} primaries", majority(total)));
+    Some(diagnostic.owned_by(name))
+}
+
+fn suggest_lower_survives(diagnostic: Diagnostic, kind: Survives) -> Diagnostic {
+    diagnostic.help(match kind {
+        Survives::Zone => {
+            "or write `survives = \"host\"` if it does not need to survive the failure of a zone"
+        }
+        Survives::Host | Survives::Nothing => "or write `survives = \"nothing\"` if this is intended",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::diagnose;
+
+    fn titles(spec: &str) -> Vec<String> {
+        diagnose(spec)
+            .iter()
+            .map(|diagnostic| format!("{}: {}", diagnostic.rule.name, diagnostic.title))
+            .collect()
+    }
+
+    fn sentinels(hosts: &str, zones: [&str; 3], more: &str) -> Vec<String> {
+        let spec = &Example::passing(super::RULE).spec;
+        let mut spec =
+            spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", &format!("hosts = {hosts}"));
+        for (old, new) in ["a", "b", "c"].iter().zip(zones) {
+            spec = spec.replace(&format!("zone = \"{old}\""), &format!("zone = \"{new}\""));
+        }
+        titles(&spec.replace("quorum = 2 }", &format!("quorum = 2 }}{more}")))
+    }
+
+    const THREE_HOSTS: &str = "[\"cache-a\", \"cache-b\", \"cache-c\"]";
+    const TWO_ON_ONE_HOST: &str = "[\"cache-a\", \"cache-a\", \"cache-b\"]";
+    const NONE: [&str; 0] = [];
+
+    #[test]
+    fn the_title_names_the_host_and_what_fails_with_it() {
+        assert_eq!(
+            sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], ""),
+            [
+                "majority-in-one-place: the failure of the host `cache-a` takes down 2 of 3 sentinels and `cache-a` of \
+              `sessions`, so there is no failover"
+            ]
+        );
+        assert_eq!(sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], "\nsurvives = \"nothing\""), NONE);
+        let with_survives = sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], "\nsurvives = \"host\"");
+        assert_eq!(with_survives.len(), 1, "{with_survives:?}");
+        assert!(with_survives[0].starts_with("does-not-survive"), "{with_survives:?}");
+    }
+
+    #[test]
+    fn zones_count_if_they_are_declared_and_must_survive() {
+        let zones = ["x", "x", "z"];
+        let found = sentinels(THREE_HOSTS, zones, "");
+        assert_eq!(found.len(), 1, "{found:?}");
+        assert!(found[0].contains("the failure of the zone `x` takes down 2 of 3 sentinels"), "{found:?}");
+        assert_eq!(sentinels(THREE_HOSTS, zones, "\nsurvives = \"host\""), NONE);
+        // All in one zone: nothing elsewhere could take over.
+        assert_eq!(sentinels(THREE_HOSTS, ["x", "x", "x"], ""), NONE);
+    }
+
+    #[test]
+    fn sentinels_on_a_host_of_their_own_count_too() {
+        let spec =
+            Example::passing(super::RULE).spec.replace(THREE_HOSTS, "[\"watch\", \"watch\", \"watch\"]");
+        let spec = spec.replace("[hosts]", "[hosts]\nwatch = { address = \"10.0.9.1\", zone = \"a\" }");
+        let found = titles(&spec);
+        assert_eq!(found.len(), 1, "{found:?}");
+        assert!(found[0].contains("takes down 3 of 3 sentinels, so `sessions` has no failover"), "{found:?}");
+        assert_eq!(titles(&spec.replace("quorum = 2 }", "quorum = 2 }\nsurvives = \"host\"")).len(), 1);
+    }
+
+    #[test]
+    fn with_two_hosts_one_has_a_majority_of_primaries() {
+        let cluster = |hosts: &str, replicas: u8| {
+            titles(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+                 c = {{ address = \"127.0.0.3\" }}\n[lints]\nunused-host = \"allow\"\nunused-lint-level = \"allow\"\n\
+                 [redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = {hosts}\nshards = 3\nreplicas = {replicas}\n"
+            ))
+        };
+        let found = cluster("[\"a\", \"b\"]", 1);
+        assert_eq!(found.len(), 1, "{found:?}");
+        assert!(found[0].contains("takes down 2 of 3 primaries of `s`"), "{found:?}");
+        assert_eq!(cluster("[\"a\", \"b\"]", 0), NONE);
+        assert_eq!(cluster("[\"a\", \"b\", \"c\"]", 1), NONE);
+        assert_eq!(cluster("[\"a\"]", 1), NONE);
+    }
+
+    #[test]
+    fn a_cluster_on_one_machine_is_reported_once_unless_it_is_local() {
+        let cluster = |address: &str, more: &str| {
+            titles(&format!(
+                "format = 1\nname = \"x\"\nhosts.a = {{ address = \"{address}\" }}\n[redis.s]\nversion = \"7.2\"\n\
+                 topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\n{more}\n\
+                 replication = {{ password = {{ env = \"P\" }} }}\n"
+            ))
+        };
+        let found = ["majority-in-one-place: the whole cluster `s` is on `a` and fails with it"];
+        assert_eq!(cluster("10.0.0.1", "replicas = 1"), found);
+        assert_eq!(cluster("10.0.0.1", "replicas = 0"), found);
+        assert_eq!(cluster("10.0.0.1", "replicas = 1\nsurvives = \"nothing\""), NONE);
+        assert_eq!(cluster("127.0.0.1", "replicas = 1"), NONE);
+    }
+}

@@ -1,0 +1,57 @@
+//! Detects a memcached that listens on all interfaces without authentication.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+
+use crate::access::Reachability;
+use crate::memcached::MemcachedServer;
+use crate::rule;
+
+rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
+        let Some(listen) = server.wildcard_listen_option() else { continue };
+        if server.reachability(model) == Some(Reachability::Internet) {
+            continue;
+        }
+        let host = model.host(server.node.host);
+        let title = format!(
+            "`{}` needs no login and listens on every network of its hosts",
+            server.deployment_name()
+        );
+        diagnostics.push(
+            Diagnostic::new(RULE, server.span(listen), title)
+                .related(host.address.span, "without the line, it only listens here and on loopback")
+                .help("remove `listen`, or list the addresses you need")
+                .owned_by(server.deployment_name()),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    fn check_on_address(address: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
+             version = \"1.6.38\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n"
+        ))
+    }
+
+    #[test]
+    fn wildcard_addresses_need_authentication() {
+        for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,0.0.0.0"] {
+            let listen = format!("listen = {{ override = \"{everywhere}\" }}");
+            assert_eq!(check_on_address("10.0.0.1", &listen), ["memcached-everywhere"], "{everywhere}");
+            assert_eq!(check_on_address("8.8.4.4", &listen), ["plain-text-in-public"], "{everywhere}");
+            assert_eq!(
+                check_on_address("10.0.0.1", &format!("{listen}\nauth-file = \"/a\"")),
+                [""; 0],
+                "{everywhere}"
+            );
+        }
+        assert_eq!(check_on_address("10.0.0.1", "listen = { override = \"10.0.0.2\" }"), [""; 0]);
+    }
+}

@@ -1,0 +1,69 @@
+//! Detects a memcached `memory-limit` too small to give each slab class its first 1 MB page.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+
+use crate::memcached::MemcachedServer;
+use crate::rule;
+
+rule!("memory-below-slab-classes", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+
+/// The bytes that an item takes besides its key and value (`sizeof(item)`).
+const ITEM_HEADER_BYTES: f64 = 48.0;
+/// The maximum number of classes, with the one for the largest chunks (`MAX_NUMBER_OF_SLAB_CLASSES` - 1).
+const MAX_SLAB_CLASSES: i64 = 63;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for server in MemcachedServer::all(model) {
+        let Some((megabytes, span)) = server.explicit_number("memory-limit") else { continue };
+        let Some(classes) = slab_class_count(&server).filter(|classes| (1..*classes).contains(&megabytes))
+        else {
+            continue;
+        };
+        let title = format!(
+            "the memory limit of `{}`, {megabytes} MB, is less than the first pages of its {classes} slab classes take",
+            server.deployment_name()
+        );
+        diagnostics.push(
+            Diagnostic::new(RULE, span, title)
+                .help(format!("write more than {classes} megabytes; 64 is the default"))
+                .note(format!("each class gets a first page of 1 MB regardless of the limit, up to {classes} MB in total, but then no second one"))
+                .owned_by(server.deployment_name()),
+        );
+    }
+}
+
+/// The number of slab classes that memcached creates at startup (`slabs_init` in slabs.c).
+fn slab_class_count(server: &MemcachedServer<'_>) -> Option<i64> {
+    if server.option("slab_sizes").is_some() || server.option("slab_chunk_max").is_some() {
+        return None;
+    }
+    let factor: f64 = match server.option("slab-growth-factor") {
+        Some(option) => option.first_arg()?.parse().ok()?,
+        None => server.facts("slab-growth-factor")?.default?.parse().ok()?,
+    };
+    let min_size = i32::try_from(server.effective_number("slab-min-size")?).ok()?;
+    let max_chunk_size = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
+    let (mut size, mut classes) = (ITEM_HEADER_BYTES + f64::from(min_size), 1);
+    while classes < MAX_SLAB_CLASSES && size < max_chunk_size / factor {
+        size = (size / 8.0).ceil() * 8.0 * factor;
+        classes += 1;
+    }
+    Some(classes)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_memcached;
+
+    #[test]
+    fn fewer_classes_need_less() {
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 38"), ["memory-below-slab-classes"]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 39"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 20\nslab-growth-factor = 2.0"), [""; 0]);
+        assert_eq!(
+            check_memcached("1.6.38", "memory-limit = 62\nslab-growth-factor = 1.05"),
+            ["memory-below-slab-classes"]
+        );
+    }
+}

@@ -1,0 +1,174 @@
+//! Detects a machine or container whose servers' memory limits add up to more than its memory.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
+use cachewright_model::Model;
+use cachewright_model::sizing::footprint::{Footprint, MemoryUse, PROCESS_BYTES, footprints};
+use cachewright_servers::value::format_size_rounded;
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Runtime);
+
+/// Keeps the message short; the table in its note lists every limit.
+const MAX_RELATED_SPANS: usize = 3;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+    let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
+    for (footprint, others) in group_identical_machines(exceeded) {
+        let host = &model.host(footprint.host).name.value;
+        let (available, needed) = (footprint.host_memory.value, footprint.sum(MemoryUse::is_declared));
+        let title = format!(
+            "`{host}` has {} of memory, but the limits of its servers add up to {}",
+            format_size_rounded(available),
+            format_size_rounded(needed)
+        );
+        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title);
+        let limits = footprint.items.iter().filter(|item| item.kind.is_declared());
+        for (item, span) in limits.filter_map(|item| Some((item, item.span?))).take(MAX_RELATED_SPANS) {
+            let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
+            diagnostic = diagnostic.related(
+                span,
+                format!("`{}` may take {}{each}", item.owner, format_size_rounded(item.bytes_per_server)),
+            );
+        }
+        diagnostics.push(
+            diagnostic
+                .help(format!(
+                    "lower these limits by {} in total, or move a server to another machine",
+                    format_size_rounded(needed - available)
+                ))
+                .note(format!("what counts:\n{}", footprint.table(MemoryUse::is_declared))),
+        );
+    }
+}
+
+/// Whether the declared limits alone exceed the memory of the machine.
+pub(super) fn is_overcommitted(footprint: &Footprint<'_>) -> bool {
+    footprint.sum(MemoryUse::is_declared) > footprint.host_memory.value
+}
+
+/// Groups machines with the same memory and servers, as (first, others).
+pub(super) fn group_identical_machines(
+    footprints: Vec<Footprint<'_>>,
+) -> Vec<(Footprint<'_>, Vec<Footprint<'_>>)> {
+    let mut groups: Vec<(Footprint<'_>, Vec<Footprint<'_>>)> = Vec::new();
+    for footprint in footprints {
+        let same = |first: &Footprint<'_>| {
+            (first.host_memory.value, &first.items) == (footprint.host_memory.value, &footprint.items)
+        };
+        match groups.iter_mut().find(|(first, _)| same(first)) {
+            Some((_, others)) => others.push(footprint),
+            None => groups.push((footprint, Vec::new())),
+        }
+    }
+    groups
+}
+
+/// Builds a diagnostic at a machine's declared `memory`, with a note that lists `others`, which have the same problem.
+pub(super) fn machine_diagnostic(
+    model: &Model,
+    rule: &'static Rule,
+    footprint: &Footprint<'_>,
+    others: &[Footprint<'_>],
+    title: String,
+) -> Diagnostic {
+    let mut diagnostic = Diagnostic::new(rule, footprint.host_memory.span, title);
+    let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
+    if !names.is_empty() {
+        diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&names)));
+    }
+    match footprint.only_owner() {
+        Some(owner) => diagnostic.owned_by(owner),
+        None => diagnostic,
+    }
+}
+
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (limit, max_memory) = (server.runtime.memory_limit?, server.max_memory()?);
+    limit_diagnostic(RULE, server, "but it is killed at").filter(|_| max_memory.value > limit.value)
+}
+
+/// Compares a server's own limit with that of its container or unit.
+pub(super) fn limit_diagnostic(
+    rule: &'static Rule,
+    server: &HostedServer<'_>,
+    relation: &str,
+) -> Option<Diagnostic> {
+    let (limit, max_memory) = (server.runtime.memory_limit?, server.max_memory()?);
+    let [allowed, data] = [limit.value, max_memory.value].map(format_size_rounded);
+    let diagnostic =
+        Diagnostic::new(rule, max_memory.span, format!("{server} may store {data}, {relation} {allowed}"))
+            .related(limit.span, "the limit for the whole process")
+            .help("raise the limit");
+    Some(suggest_max_memory(diagnostic, "or, if its data fits", server, limit.value))
+}
+
+/// Suggests three quarters of what the process leaves of a limit. The rest is for fragmentation, buffers and saves.
+pub(super) fn suggest_max_memory(
+    diagnostic: Diagnostic,
+    help: &str,
+    server: &HostedServer<'_>,
+    limit: u64,
+) -> Diagnostic {
+    let megabytes = ((limit.saturating_sub(PROCESS_BYTES) >> 20) * 3 / 4).max(2);
+    match server.config() {
+        Some(_) => diagnostic.suggest(help, "maxmemory", format!("{megabytes}mb")),
+        None => diagnostic.suggest(help, "memory-limit", i128::from(megabytes)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Owner;
+
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+
+    fn spec(memory: &str, more: &str) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\"{memory} }}\n[redis.s]\nversion = \"7.2\"\n\
+             topology = \"standalone\"\nhosts = [\"a\", \"a\"]\n{more}"
+        )
+    }
+
+    #[test]
+    fn limits_are_compared_with_what_is_declared() {
+        let two = "config = { maxmemory = \"4gb\", save = [] }\n";
+        assert_eq!(rule_names(&spec(", memory = \"7gb\"", two)), ["memory-overcommitted"]);
+        // This rule only adds up the limits.
+        assert_eq!(rule_names(&spec(", memory = \"8gb\"", two)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&spec(", memory = \"9gb\"", two)), NONE);
+        assert_eq!(rule_names(&spec("", two)), NONE);
+        assert_eq!(
+            rule_names(&spec(", memory = \"1gb\"", "config = { maxmemory = \"lots\" }\n")),
+            ["invalid-value"]
+        );
+        assert_eq!(rule_names(&spec(", memory = \"1gb\"", "config = 3\n")), ["wrong-type"]);
+        assert_eq!(rule_names(&spec(", memory = \"1gb\"", "")), NONE, "nothing is known without a limit");
+    }
+
+    #[test]
+    fn identical_machines_are_one_finding() {
+        let hosts: Vec<String> = (1..=6)
+            .map(|index| format!("h{index} = {{ address = \"10.0.0.{index}\", memory = \"3gb\" }}\n"))
+            .collect();
+        let spec = format!(
+            "format = 1\nname = \"x\"\n[hosts]\n{}[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nshards = 3\n\
+             replicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n\
+             hosts = [\"h1\", \"h2\", \"h3\", \"h4\", \"h5\", \"h6\"]\nconfig = {{ maxmemory = \"4gb\" }}\n",
+            hosts.concat()
+        );
+        let diagnostics = diagnose(&spec);
+        assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+        assert_eq!(diagnostics[0].owner, Some(Owner::Deployment("c".to_owned())));
+        assert!(
+            diagnostics[0]
+                .notes
+                .iter()
+                .any(|note| note == "the same applies to `h2`, `h3`, `h4`, `h5` and `h6`")
+        );
+    }
+}

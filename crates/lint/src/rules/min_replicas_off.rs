@@ -1,0 +1,46 @@
+//! Detects a `min-replicas-to-write` that `min-replicas-max-lag = 0` disables.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Model, NodeGroup};
+
+use crate::rule;
+
+rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        diagnostics.extend(check_deployment(&NodeGroup::from_deployment(deployment)));
+    }
+}
+
+fn check_deployment(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    const MIN_REPLICAS: &str = "min-replicas-to-write";
+    const MAX_LAG: &str = "min-replicas-max-lag";
+    let requires_replicas =
+        |node| servers.config_for(node).configured_integer(MIN_REPLICAS).is_some_and(|count| count > 0);
+    let node = servers.nodes.iter().find(|node| {
+        requires_replicas(*node) && servers.config_for(node).configured_integer(MAX_LAG) == Some(0)
+    })?;
+    let title = format!("`{MIN_REPLICAS}` of {servers} has no effect: `{MAX_LAG}` is 0");
+    Some(
+        Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(MAX_LAG), title)
+            .related(servers.config_for(node).setting_or_node_span(MIN_REPLICAS), "this has no effect")
+            .suggest(format!("remove `{MIN_REPLICAS}`, or use the default"), MAX_LAG, 10)
+            .note("a lag of 0 disables the check: the primary accepts writes without any replica")
+            .owned_by(servers.owner()),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn only_a_lag_of_0_disables_the_check() {
+        let spec = &Example::failing(super::RULE).spec;
+        assert_eq!(rule_names(&spec.replace("lag = 0", "lag = 1")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("write = 1", "write = 0")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("write = 1", "write = \"one\"")), ["invalid-value"]);
+    }
+}

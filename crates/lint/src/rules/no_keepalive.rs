@@ -1,0 +1,51 @@
+//! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
+
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::Model;
+
+use crate::access::{Reachability, node_reachability};
+use crate::rule;
+use crate::threshold::{Condition, Threshold};
+
+rule!("no-keepalive", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    Threshold {
+        rule: RULE,
+        setting: "tcp-keepalive",
+        fails_if: Condition::Equals(0),
+        title: |servers, _| format!("{servers} never closes the connections of clients that are gone"),
+        help: "use the default",
+        suggested_value: 300.into(),
+        note: Some("they stay open until the server restarts, and count towards `maxclients`"),
+    }
+    .check_where(model, diagnostics, |server| {
+        // The kernel closes the connections of local clients.
+        let local_only =
+            node_reachability(model, server.group.shared_settings, server.node) == Some(Reachability::Host);
+        server.number("timeout") == Some(0) && !local_only && !server.group.has_invalid(&["bind"])
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn an_idle_timeout_is_enough() {
+        let check_with = |config: &str| {
+            rule_names(&Example::failing(super::RULE).spec.replace("tcp-keepalive = 0", config))
+        };
+        assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 600"), [""; 0]);
+        assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 0"), ["no-keepalive"]);
+    }
+
+    #[test]
+    fn clients_on_the_same_host_do_not_matter() {
+        let local =
+            |address: &str| rule_names(&Example::failing(super::RULE).spec.replace("10.0.1.11", address));
+        assert_eq!(local("127.0.0.1"), [""; 0]);
+        assert_eq!(local("10.0.2.11"), ["no-keepalive"]);
+    }
+}

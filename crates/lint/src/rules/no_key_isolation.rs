@@ -1,0 +1,45 @@
+//! Detects several application users who can all write every key.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{Model, User};
+
+use crate::access::{abbreviated_quoted_list, has_invalid_auth_settings};
+use crate::rule;
+
+rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let writes_all_keys = |user: &&User| {
+            let permissions = deployment.permissions(user);
+            let writes = permissions.allows("set", None)
+                || permissions.allows("hset", None)
+                || permissions.allows("del", None);
+            let application = user.derived_from.is_none() && user.rules_valid && permissions.enabled;
+            application && writes && permissions.root.all_keys && !permissions.root.has_all_commands()
+        };
+        let users: Vec<&User> = deployment.users.iter().filter(writes_all_keys).collect();
+        let [first, second, ..] = users.as_slice() else { continue };
+        let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
+        let title = format!("{} can write each other's keys", abbreviated_quoted_list(&names));
+        diagnostics.push(
+            Diagnostic::new(RULE, second.name.span, title)
+                .related(first.name.span, "this user too")
+                .help("limit each to the prefix of its keys instead of `~*`, such as `~cart:*`")
+                .owned_by(&deployment.name),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn readers_and_admins_do_not_count() {
+        let spec = &Example::failing(super::RULE).spec;
+        assert_eq!(rule_names(&spec.replacen(" +@write", "", 1)), [""; 0]);
+        assert_eq!(rule_names(&spec.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
+    }
+}

@@ -1,0 +1,143 @@
+//! Detects Sentinel deployments and cluster shards in which no replica can be promoted automatically.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_model::failover::{can_be_promoted, replication_groups};
+use cachewright_model::{Deployment, Model, Node, NodeGroup, Topology};
+
+use crate::failover::{FaultTolerance, fault_tolerance};
+use crate::rule;
+
+rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let servers = NodeGroup::from_deployment(deployment);
+        let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
+        // Deployments that declare `survives` are left to the rule `does-not-survive`.
+        let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
+        if !deployment.all_nodes_resolved || declares_survives || servers.has_invalid(&inputs) {
+            continue;
+        }
+        let diagnostic = match &deployment.topology {
+            Topology::Sentinel { .. } => check_sentinel(deployment, &servers),
+            Topology::Cluster { .. } => check_cluster(deployment, &servers),
+            Topology::Standalone | Topology::Replicated { .. } => None,
+        };
+        diagnostics.extend(if model.has_spec {
+            diagnostic.map(suggest_survives_nothing)
+        } else {
+            diagnostic
+        });
+    }
+}
+
+/// The index and replicas of each replication group that has replicas, but none that can be promoted.
+fn unpromotable_groups(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
+    let nodes = |replicas: Vec<usize>| -> Vec<&Node> {
+        replicas.iter().filter_map(|replica| deployment.nodes.get(*replica)).collect()
+    };
+    let groups = replication_groups(deployment).into_iter().map(|(_, replicas)| nodes(replicas)).enumerate();
+    let none_promotable = |replicas: &[&Node]| !replicas.iter().any(|node| can_be_promoted(deployment, node));
+    groups.filter(|(_, replicas)| !replicas.is_empty() && none_promotable(replicas)).collect()
+}
+
+fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    let name = &deployment.name.value;
+    if deployment.nodes.len() == 1 {
+        let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+        let title = format!("`{name}` has no replica that its sentinels could promote");
+        return Some(
+            Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").owned_by(name),
+        );
+    }
+    let unpromotable = unpromotable_groups(deployment);
+    let (_, replicas) = unpromotable.first()?;
+    let first = replicas.first()?;
+    let title = match replicas.as_slice() {
+        [only] => format!(
+            "`{}`, the only replica of `{name}`, is never promoted: its `replica-priority` is 0",
+            only.id
+        ),
+        _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
+    };
+    Some(
+        Diagnostic::new(RULE, servers.config_for(first).setting_or_node_span("replica-priority"), title)
+            .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
+            .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
+            .owned_by(name),
+    )
+}
+
+fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    let name = &deployment.name.value;
+    let unpromotable = unpromotable_groups(deployment);
+    let first = unpromotable.first()?.1.first()?;
+    let title = if unpromotable.len() == replication_groups(deployment).len() {
+        format!("no replica of `{name}` takes over automatically: `cluster-replica-no-failover` is on")
+    } else {
+        let shards: Vec<String> =
+            unpromotable.iter().map(|(index, _)| format!("shard {}", index + 1)).collect();
+        let shards: Vec<&str> = shards.iter().map(String::as_str).collect();
+        format!(
+            "no replica takes over automatically in {} of `{name}`: `cluster-replica-no-failover` is on",
+            quoted_list(&shards)
+        )
+    };
+    Some(
+        Diagnostic::new(
+            RULE,
+            servers.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
+            title,
+        )
+        .help("remove it from a replica of each shard")
+        .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
+        .owned_by(name),
+    )
+}
+
+fn suggest_survives_nothing(diagnostic: Diagnostic) -> Diagnostic {
+    diagnostic.help("or write `survives = \"nothing\"` if this is intended")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    fn check_extended(spec: &str, more: &str) -> Vec<&'static str> {
+        rule_names(&format!("{spec}{more}"))
+    }
+
+    const NONE: [&str; 0] = [];
+    const FOUND: [&str; 1] = ["no-promotable-replica"];
+
+    #[test]
+    fn sentinels_need_a_replica_they_can_promote() {
+        let (fails, passes) = (&Example::failing(super::RULE).spec, &Example::passing(super::RULE).spec);
+        let without_replicas = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
+        let (without_replicas, _) = without_replicas.split_once("\n[redis.sessions.nodes").unwrap();
+        assert_eq!(rule_names(without_replicas), FOUND);
+        assert_eq!(check_extended(without_replicas, "survives = \"nothing\"\n"), NONE);
+        assert_eq!(check_extended(without_replicas, "survives = \"host\"\n"), ["does-not-survive"]);
+        assert_eq!(rule_names(&fails.replace("priority = 0", "priority = 1")), NONE);
+        assert_eq!(rule_names(&fails.replace("priority = 0", "priority = \"none\"")), ["invalid-value"]);
+        let invalid = without_replicas.replace("initial-primary", "replicas = 3\ninitial-primary");
+        assert_eq!(rule_names(&invalid), ["wrong-type"]);
+    }
+
+    #[test]
+    fn clusters_without_failover_are_reported_by_shard() {
+        let cluster = |more: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+                 c = {{ address = \"127.0.0.3\" }}\n[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
+                 hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\n{more}"
+            ))
+        };
+        assert_eq!(cluster(""), NONE);
+        assert_eq!(cluster("config.cluster-replica-no-failover = true\n"), FOUND);
+        // `a-6379` is a primary, and `a-6380` a replica.
+        assert_eq!(cluster("nodes.a-6379.config.cluster-replica-no-failover = true\n"), NONE);
+        assert_eq!(cluster("nodes.a-6380.config.cluster-replica-no-failover = true\n"), FOUND);
+    }
+}

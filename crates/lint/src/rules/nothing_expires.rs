@@ -1,0 +1,109 @@
+//! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use cachewright_servers::catalog::Modules;
+
+use crate::access::{default_user, has_invalid_auth_settings, has_unmanaged_users};
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
+
+const POLICY: &str = "maxmemory-policy";
+/// Commands that set the TTL of a key.
+const TTL_COMMANDS: [&str; 10] = [
+    "set",
+    "setex",
+    "psetex",
+    "getex",
+    "expire",
+    "pexpire",
+    "expireat",
+    "pexpireat",
+    "restore",
+    "restore-asking",
+];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
+        if may_set_ttl(deployment) {
+            continue;
+        }
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), volatile_policy_span) {
+            let Some(policy) = nodes.first().and_then(|server| server.enum_value(POLICY)) else {
+                continue;
+            };
+            let title = format!(
+                "`{policy}` of {} finds no keys to evict: no user can set a TTL",
+                describe_nodes(&nodes)
+            );
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .related(users, "the first of the users")
+                    .help("add `+expire` to the users who write keys, or use an `allkeys-…` policy")
+                    .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
+                    .owned_by(&deployment.name),
+            );
+        }
+    }
+}
+
+/// The span of a policy that only evicts keys with a TTL, if the server has a limit.
+fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let has_maxmemory = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
+    let policy = server.enum_value(POLICY)?;
+    server.span(POLICY).filter(|_| has_maxmemory && policy.starts_with("volatile-"))
+}
+
+/// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.
+fn may_set_ttl(deployment: &Deployment) -> bool {
+    let modules = deployment.target.build.modules != Modules::NONE;
+    let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
+    let has_invalid_acl_rules = deployment.users.iter().any(|user| !user.rules_valid);
+    let is_allowed = || {
+        deployment.users.iter().any(|user| {
+            let permissions = deployment.permissions(user);
+            permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.allows(command, None))
+        })
+    };
+    modules || unmanaged_users || has_invalid_acl_rules || default_user(deployment).is_none() || is_allowed()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    const FOUND: [&str; 1] = ["nothing-expires"];
+
+    fn check_acl(rules: &str, more: &str) -> Vec<&'static str> {
+        let spec =
+            Example::failing(super::RULE).spec.replace("~cart:* +@hash +@connection -@dangerous", rules);
+        rule_names(&format!("{spec}{more}"))
+    }
+
+    #[test]
+    fn any_command_that_sets_a_ttl_is_enough() {
+        assert_eq!(check_acl("~* +@hash +@list", ""), FOUND);
+        assert_eq!(check_acl("~* +@all -@string -@keyspace -@dangerous", ""), FOUND);
+        for rule in ["+set", "+@string", "+expire", "+@all", "+getex", "+@write"] {
+            assert_eq!(check_acl(&format!("~* +@hash {rule} -@dangerous"), ""), [""; 0], "{rule}");
+        }
+    }
+
+    #[test]
+    fn one_user_is_enough_if_it_can_log_in() {
+        let other = "[redis.carts.users.other]\npasswords = { env = \"P\" }\nrules = \"~* +set\"\n";
+        assert_eq!(check_acl("~* +@hash", other), [""; 0]);
+        assert_eq!(check_acl("~* +@hash", &format!("{other}enabled = false\n")), FOUND);
+    }
+
+    #[test]
+    fn without_users_any_client_can_set_a_ttl() {
+        let spec = &Example::failing(super::RULE).spec;
+        let users = spec.find("[redis.carts.users.app]").unwrap();
+        assert!(!rule_names(&spec[..users]).contains(&FOUND[0]));
+    }
+}

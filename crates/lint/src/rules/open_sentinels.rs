@@ -1,0 +1,60 @@
+//! Detects sentinels that other hosts can reach and control without authentication.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
+use cachewright_model::{Model, Origin};
+
+use crate::access::{Reachability, node_reachability};
+use crate::rule;
+
+rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
+    for sentinel_set in &model.sentinels {
+        if sentinel_set.tls.is_some()
+            || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid_settings.contains(*name))
+        {
+            continue;
+        }
+        let requires_auth = |node: &cachewright_model::Node| {
+            // The `aclfile` generated for the spec's `observer` user does not count: the default user in it needs no
+            // password.
+            let is_explicit =
+                |setting: &&cachewright_model::Setting| !matches!(setting.origin, Origin::Derived(..));
+            sentinel_set
+                .settings(node)
+                .filter(is_explicit)
+                .any(|setting| AUTH_DIRECTIVES.contains(&setting.name.as_str()))
+        };
+        let open = sentinel_set.nodes.iter().find(|node| {
+            node_reachability(model, &sentinel_set.shared_settings, node)
+                .is_some_and(|reach| reach > Reachability::Host)
+                && !requires_auth(node)
+        });
+        let Some(node) = open else { continue };
+        let name = &sentinel_set.name.value;
+        let title = format!("anyone who can reach the sentinels `{name}` can control them");
+        diagnostics.push(
+            Diagnostic::new(RULE, sentinel_set.name.span, title)
+                .related(node.span, format!("other hosts can reach `{}`", node.id))
+                .help("set `requirepass` and `sentinel-pass` to the same secret under its `config`")
+                .note("sentinels have no protected mode")
+                .owned_by(Owner::Sentinels(name.as_str())),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn it_is_off_by_default_and_silent_on_one_host() {
+        let spec = &Example::failing(super::RULE).spec;
+        assert_eq!(rule_names(&spec.replace("open-sentinels = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("10.0.", "127.0.")), [""; 0]);
+        let observer = "[sentinels.main]\nobserver = { user = \"drift\", password = { env = \"O\" } }\n";
+        assert_eq!(rule_names(&spec.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
+    }
+}

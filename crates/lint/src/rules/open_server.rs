@@ -1,0 +1,233 @@
+//! Detects a server that other hosts can use without a password or client certificate.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use cachewright_model::runtime::{NetworkMode, Platform, PortScope, Runtime};
+use cachewright_model::{Deployment, Model, Node};
+
+use super::ignored_variable::{ignored_password, password_help};
+use crate::access::{
+    Authentication, DEFAULT_USER, Reachability, authentication, default_user, has_invalid_auth_settings,
+    is_harmless, node_reachability, protected_mode_applies, requires_client_certificate,
+};
+use crate::rule;
+use crate::runtime::{HostedServer, Program};
+
+rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+    }
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        diagnostics.extend(check_deployment(model, deployment));
+    }
+}
+
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let is_tls_known = !["port", "tls-port", "tls-auth-clients"]
+        .iter()
+        .any(|name| deployment.invalid_settings.contains(*name));
+    let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
+    // The spec asks for TLS, but the build lacks it. Once that is fixed, the server might require client certificates.
+    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
+    if harmless || !is_tls_known || tls_unsupported {
+        return None;
+    }
+    let is_open = |node: &&Node| {
+        authentication(deployment, node) == Authentication::NotRequired
+            && !protected_mode_applies(deployment, node)
+            && !requires_client_certificate(deployment, node)
+    };
+    let reachable = deployment.nodes.iter().filter(is_open).filter_map(|node| {
+        let reach = node_reachability(model, &deployment.shared_settings, node)?;
+        (reach > Reachability::Host).then_some((reach, node))
+    });
+    let (reach, node) = reachable.max_by_key(|(reach, _)| *reach)?;
+    let name = &deployment.name.value;
+    let title = if reach == Reachability::Internet {
+        format!("`{name}` is open to the internet without a password")
+    } else {
+        format!("anyone who can reach `{name}` can use it without a password")
+    };
+    let host = model.host(node.host);
+    let (span, label, note) = why_unprotected(deployment, node);
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
+        .label(label)
+        .related(host.address.span, format!("`{}` listens on this address", node.id))
+        .help(auth_help(model, deployment))
+        .note(note);
+    if reach == Reachability::Internet {
+        diagnostic.level = Level::Error;
+    }
+    Some(diagnostic.owned_by(name))
+}
+
+/// Help text that explains how to turn on authentication for this kind of input and topology.
+fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
+    if !model.has_spec {
+        "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
+    } else if deployment.spec.users.declares(DEFAULT_USER) {
+        "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
+    } else if matches!(deployment.topology, cachewright_model::Topology::Standalone) {
+        "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
+    } else {
+        "declare `users` and `replication`, or one password for everyone: `replication = { password = { env = \"…\" } }`"
+    }
+}
+
+/// Why protected mode does not help: the span, a label for it, and a note.
+fn why_unprotected(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
+    let protected = deployment.setting(node, "protected-mode");
+    let disabled_span = protected
+        .filter(|_| protected_mode_disabled(deployment, node))
+        .and_then(|setting| setting.origin.span());
+    match (disabled_span, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT_USER))) {
+        (_, Some(user)) => (
+            user.name.span,
+            "it needs no password, and can do more than show the server's state",
+            "every connection is the default user until it logs in",
+        ),
+        (Some(span), None) => (
+            span,
+            "this lets other hosts in",
+            "protected mode would refuse other hosts as long as no password is set",
+        ),
+        (None, None) => (
+            deployment.name.span,
+            "no `users` and no password",
+            "before 7.0, protected mode ends as soon as `bind` is set, and cachewright always sets it",
+        ),
+    }
+}
+
+fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
+    use cachewright_model::SettingValue;
+    use cachewright_servers::value::Value;
+
+    let value = deployment.setting(node, "protected-mode").map(|setting| &setting.value);
+    value == Some(&SettingValue::Value(Value::Bool(false)))
+}
+
+/// What lets other hosts into a container that needs no login: a span, a label for it, and how to close it.
+pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static str, &'static str)> {
+    let admits_anyone = match server.program {
+        Program::Redis(config) => check_deployment(server.model, config.group.deployment?).is_some(),
+        Program::Sentinel(config) => {
+            server.listeners()?.plain.is_some()
+                && (server.is_unset("protected-mode") || config.bool_equals("protected-mode", false))
+        }
+        Program::Memcached(_) => true,
+    };
+    let listeners = server.listeners()?;
+    if !admits_anyone || server.requires_login()? || server.loopback_bind().is_some() {
+        return None;
+    }
+    if let Some(network) = server.runtime.network.filter(|network| network.value == NetworkMode::Host) {
+        let entry = (network.span, "it listens on the host's network", "listen on 127.0.0.1 only");
+        return listeners.plain.or(listeners.tls).and(Some(entry));
+    }
+    let needs_certificate = server.config().is_some_and(|config| config.has_flag("tls-auth-clients", "yes"));
+    let port =
+        server.public_port().filter(|port| !needs_certificate || listeners.tls != Some(port.target))?;
+    Some(match (port.scope, server.runtime.platform) {
+        (PortScope::LoadBalancer, _) => {
+            (port.span, "published by a load balancer", "use a `ClusterIP` Service")
+        }
+        (_, Platform::Kubernetes) => {
+            (port.span, "published on the nodes", "remove this, and use a `ClusterIP` Service")
+        }
+        _ => (
+            port.span,
+            "published on all addresses of the host",
+            "remove the port or publish it on 127.0.0.1 only",
+        ),
+    })
+}
+
+fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (entry, label, remedy) = public_entry(server).filter(|_| !server.runtime.has_unset_password)?;
+    let title = format!("anyone who can reach {server} can use it without a password");
+    let mut diagnostic = match ignored_password(server) {
+        Some(variable) => {
+            Diagnostic::new(RULE, variable.span, format!("{title}: it ignores `{}`", variable.value))
+                .related(entry, label)
+        }
+        None => Diagnostic::new(RULE, entry, title).label(label),
+    };
+    if server.runtime.platform == Platform::Docker && server.runtime.network.is_none() {
+        diagnostic = diagnostic.note("ports that Docker publishes bypass firewalls such as ufw");
+    }
+    Some(
+        diagnostic
+            .help(format!("if no client connects from outside, {remedy}"))
+            .help(format!("or {}", password_help(server))),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+    const OPEN: [&str; 1] = ["open-server"];
+    const OFF: &str = "config.protected-mode = false\n";
+
+    fn spec(version: &str, address: &str, rest: &str) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
+             [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
+        )
+    }
+
+    fn check_on_address(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&spec(version, address, rest))
+    }
+
+    #[test]
+    fn protected_mode_helps_from_7_0_on() {
+        for version in ["6.0", "6.2"] {
+            assert_eq!(check_on_address(version, "10.0.0.1", ""), OPEN);
+            assert_eq!(check_on_address(version, "127.0.0.1", ""), NONE);
+        }
+        for version in ["7.0", "7.2", "8.0"] {
+            assert_eq!(check_on_address(version, "10.0.0.1", ""), ["clients-locked-out"]);
+            assert_eq!(check_on_address(version, "10.0.0.1", OFF), OPEN);
+            assert_eq!(check_on_address(version, "cache.internal", OFF), OPEN);
+            assert_eq!(check_on_address(version, "127.0.0.1", OFF), NONE);
+            assert_eq!(check_on_address(version, "localhost", OFF), NONE);
+        }
+        let everywhere = format!("{OFF}config.bind = {{ override = \"*\" }}\n");
+        assert_eq!(check_on_address("7.2", "127.0.0.1", &everywhere), OPEN);
+        let loopback = format!("{OFF}config.bind = {{ override = \"127.0.0.1 -::1\" }}\n");
+        assert_eq!(check_on_address("7.2", "10.0.0.1", &loopback), NONE);
+    }
+
+    #[test]
+    fn a_public_address_makes_it_an_error() {
+        assert_eq!(diagnose(&spec("7.2", "8.8.8.8", OFF))[0].level, Level::Error);
+        assert_eq!(diagnose(&spec("7.2", "10.0.0.1", OFF))[0].level, Level::Warning);
+    }
+
+    #[test]
+    fn servers_that_authenticate_clients_are_not_open() {
+        for closed in [
+            "config.requirepass = { env = \"P\" }\n",
+            "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n",
+            "users.default = { rules = \"nopass +ping +info\" }\n",
+            "config.aclfile = \"/etc/users.acl\"\n",
+            "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n",
+        ] {
+            assert_eq!(check_on_address("7.2", "10.0.0.1", &format!("{OFF}{closed}")), NONE, "{closed}");
+        }
+        for open in [
+            "users.default = { rules = \"nopass ~* +@read\" }\n",
+            "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }\n",
+            "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\", auth-clients = \"optional\" }\n",
+            "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\", port = 6380 }\n",
+        ] {
+            assert_eq!(check_on_address("7.2", "10.0.0.1", &format!("{OFF}{open}")), OPEN, "{open}");
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Detects a memcached UDP port that other hosts can reach, and abuse for amplification attacks.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::Model;
+use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
+
+use crate::access::Reachability;
+use crate::memcached::MemcachedServer;
+use crate::rule;
+
+rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let is_private = |runtime: &Runtime| {
+        runtime.is_container()
+            && runtime.network.is_none_or(|network| network.value != NetworkMode::Host)
+            && !runtime.ports.iter().any(|port| port.is_udp && port.scope >= PortScope::Restricted)
+    };
+    if model.runtime.as_ref().is_some_and(is_private) {
+        return;
+    }
+    for server in MemcachedServer::all(model) {
+        let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
+            continue;
+        };
+        let Some(reach) = server.reachability(model).filter(|reach| *reach > Reachability::Host) else {
+            continue;
+        };
+        // With a conflicting option memcached does not start, which `contradictory-settings` reports.
+        let conflicts = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
+        if conflicts.iter().any(|other| server.option(other).is_some()) {
+            continue;
+        }
+        let clients = if reach == Reachability::Internet { "the internet" } else { "other hosts" };
+        let title =
+            format!("`{}` answers UDP requests from {clients} on port {port}", server.deployment_name());
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
+            .help("remove `udp-port`")
+            .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
+            .owned_by(server.deployment_name());
+        if reach == Reachability::Internet {
+            diagnostic.level = Level::Error;
+        }
+        diagnostics.push(diagnostic);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::testing::diagnose;
+
+    fn rules_and_levels(address: &str, config: &str) -> Vec<(&'static str, Level)> {
+        let spec = format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
+             version = \"1.6.38\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
+        );
+        diagnose(&spec).into_iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
+    }
+
+    #[test]
+    fn only_ports_that_other_hosts_reach_are_reported() {
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 1"), [("open-udp", Level::Warning)]);
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 0"), []);
+        assert_eq!(rules_and_levels("127.0.0.1", "udp-port = 1"), []);
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 1\nlisten = { override = \"127.0.0.1\" }"), []);
+        assert!(rules_and_levels("8.8.4.4", "udp-port = 1").contains(&("open-udp", Level::Error)));
+    }
+
+    #[test]
+    fn logins_and_udp_exclude_each_other() {
+        let both = "udp-port = 1\nauth-file = \"/etc/memcached.auth\"";
+        assert_eq!(rules_and_levels("10.0.0.1", both), [("contradictory-settings", Level::Error)]);
+        assert_eq!(rules_and_levels("10.0.0.1", &both.replace("= 1", "= 0")), []);
+    }
+}

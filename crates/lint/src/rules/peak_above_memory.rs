@@ -1,0 +1,123 @@
+//! Detects a machine whose servers fit by their limits, but not with allocator overhead, buffers and copy-on-write
+//! during a save.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_model::Model;
+use cachewright_model::sizing::footprint::{
+    ALLOCATOR_OVERHEAD_DIVISOR, Footprint, MEMCACHED_BYTES, MemoryUse, PROCESS_BYTES, footprints,
+};
+use cachewright_servers::value::format_size_rounded;
+
+use super::memory_overcommitted::{
+    group_identical_machines, is_overcommitted, limit_diagnostic, machine_diagnostic,
+};
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+    let every_memory_use = |_: MemoryUse| true;
+    let exceeded = footprints(model).into_iter().filter(|footprint| {
+        let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.host_memory.value;
+        peak_exceeds_memory && footprint.unlimited_deployments.is_empty() && !is_overcommitted(footprint)
+    });
+    for (footprint, others) in group_identical_machines(exceeded.collect()) {
+        let host = &model.host(footprint.host).name.value;
+        let (available, needed) = (footprint.host_memory.value, footprint.sum(every_memory_use));
+        let title = format!(
+            "`{host}` has {} of memory, but its servers may need {} when they are full and save",
+            format_size_rounded(available),
+            format_size_rounded(needed)
+        );
+        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title)
+            .help(format!(
+                "lower `maxmemory` by {} in total, or move a server to another machine",
+                format_size_rounded(needed - available)
+            ))
+            .note(format!("what counts:\n{}", footprint.table(every_memory_use)));
+        let unknown = deployments_without_write_rate(&footprint);
+        if !unknown.is_empty() {
+            let note = format!(
+                "`write-rate` of {} is not declared, so this assumes that a save copies a quarter of the data",
+                quoted_list(&unknown)
+            );
+            diagnostic = diagnostic.note(note);
+        }
+        diagnostics.push(diagnostic);
+    }
+}
+
+/// The deployments that do not declare their write rate.
+fn deployments_without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
+    let guessed = footprint.items.iter().filter(|item| item.kind == MemoryUse::AssumedCopyOnWrite);
+    let owners: BTreeSet<&str> = guessed.map(|item| item.owner).collect();
+    owners.into_iter().collect()
+}
+
+/// Only counts what every full server needs, because the write rate is unknown.
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (limit, data) = (server.runtime.memory_limit?.value, server.max_memory()?.value);
+    let overhead = if server.config().is_some() {
+        PROCESS_BYTES + data / ALLOCATOR_OVERHEAD_DIVISOR
+    } else {
+        MEMCACHED_BYTES
+    };
+    let headroom = limit.checked_sub(data)?;
+    limit_diagnostic(RULE, server, "which leaves too little for the process itself within")
+        .filter(|_| headroom < overhead)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+
+    fn spec(memory: &str, deployment: &str) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\", memory = \"{memory}\" }}\n[redis.s]\n\
+             version = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{deployment}"
+        )
+    }
+
+    #[test]
+    fn a_server_that_never_forks_needs_no_room_for_copies() {
+        let never_saves = "config = { maxmemory = \"7gb\", save = [] }\n";
+        let saves = "config = { maxmemory = \"7gb\" }\n";
+        assert_eq!(rule_names(&spec("8gb", never_saves)), NONE);
+        assert_eq!(rule_names(&spec("8gb", saves)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&spec("8gb", &format!("write-rate = 0\n{saves}"))), NONE);
+        assert_eq!(
+            rule_names(&spec("8gb", &format!("write-rate = \"20mb\"\n{saves}"))),
+            ["peak-above-memory"]
+        );
+    }
+
+    #[test]
+    fn nothing_is_reported_if_a_server_has_no_limit() {
+        let other = "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
+        let spec = spec("8gb", &format!("config = {{ maxmemory = \"7gb\" }}\n{other}"));
+        assert_eq!(rule_names(&spec), NONE);
+        // The other limits alone exceed the memory.
+        assert_eq!(rule_names(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
+    }
+
+    #[test]
+    fn the_note_has_a_table_of_memory_terms() {
+        let diagnostics = diagnose(&Example::failing(super::RULE).spec);
+        assert_eq!(
+            diagnostics[0].notes[0],
+            "what counts:\n\
+             sessions  maxmemory                   7gb\n\
+             sessions  the processes              14mb\n\
+             sessions  allocator, 5%           358.4mb\n\
+             sessions  copied in a save, 25%    1792mb\n\
+             together                            9.1gb"
+        );
+    }
+}

@@ -1,0 +1,119 @@
+//! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::{Deployment, Memcached, Model, SettingValue};
+use cachewright_servers::value::Value;
+
+use crate::access::{
+    Authentication, Reachability, authentication, has_invalid_auth_settings, node_reachability,
+};
+use crate::memcached::MemcachedServer;
+use crate::rule;
+
+rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        diagnostics.extend(check_redis(model, deployment));
+    }
+    for deployment in &model.memcached {
+        diagnostics.extend(check_memcached(model, deployment));
+    }
+}
+
+fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
+    let port_and_tls_are_valid =
+        !deployment.invalid_settings.iter().any(|name| name == "port" || name.starts_with("tls"));
+    let node = deployment.nodes.iter().find(|node| {
+        let port = deployment.setting(node, "port").map(|setting| &setting.value);
+        let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
+        // A server without a password is either in protected mode or reported by `open-server`.
+        let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
+        let public =
+            node_reachability(model, &deployment.shared_settings, node) == Some(Reachability::Internet);
+        has_plaintext_port && public && requires_auth()
+    })?;
+    if tls_unsupported || !port_and_tls_are_valid {
+        return None;
+    }
+    let (name, host) = (&deployment.name.value, model.host(node.host));
+    let title =
+        format!("`{name}` uses plain text on the internet: `{}` is a public address", host.address.value);
+    Some(
+        Diagnostic::new(RULE, host.address.span, title)
+            .related(deployment.name.span, format!("`{}` runs on this host", node.id))
+            .help("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
+            .note("AUTH and HELLO send passwords unencrypted")
+            .owned_by(name),
+    )
+}
+
+fn check_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
+    const ACCESS_OPTIONS: [&str; 6] =
+        ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
+    if ACCESS_OPTIONS.iter().any(|name| deployment.invalid_settings.contains(*name)) {
+        return None;
+    }
+    let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
+    let mut open = servers.filter(|server| !server.requires_authentication());
+    let node = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?.node;
+    let (name, host) = (&deployment.name.value, model.host(node.host));
+    let title = format!("`{name}` is open to the internet without a login");
+    let mut diagnostic = Diagnostic::new(RULE, host.address.span, title)
+        .label("a public address")
+        .related(deployment.name.span, format!("`{}` runs on this host", node.id))
+        .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
+        .note("anyone can read, replace and flush everything")
+        .owned_by(name);
+    diagnostic.level = Level::Error;
+    Some(diagnostic)
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+    const PLAIN: [&str; 1] = ["plain-text-in-public"];
+
+    fn redis(address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
+        ))
+    }
+
+    #[test]
+    fn public_addresses_need_tls() {
+        let users = "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n";
+        assert_eq!(redis("8.8.4.4", users), PLAIN);
+        assert_eq!(redis("2a00:1450::1", users), PLAIN);
+        for private in ["10.0.0.1", "192.0.2.7", "fd00::1", "cache.example.org"] {
+            assert_eq!(redis(private, users), NONE, "{private}");
+        }
+        let tls = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
+        assert_eq!(redis("8.8.4.4", &format!("{users}{tls}")), NONE);
+        let both = tls.replace(" }", ", port = 6380 }");
+        assert_eq!(redis("8.8.4.4", &format!("{users}{both}")), PLAIN);
+        // Other rules report servers that accept no remote clients, or all of them.
+        assert_eq!(redis("8.8.4.4", ""), ["clients-locked-out"]);
+        assert_eq!(redis("8.8.4.4", "config.protected-mode = false\n"), ["open-server"]);
+    }
+
+    #[test]
+    fn public_memcached_without_authentication_is_an_error() {
+        let check = |address: &str, config: &str| {
+            diagnose(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
+                     [memcached.s]\nversion = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\nconfig = {{ {config} }}\n"
+            ))
+        };
+        let open = check("8.8.4.4", "");
+        assert_eq!((open.len(), open[0].level), (1, Level::Error));
+        assert_eq!(check("10.0.0.1", "").len(), 0);
+        assert_eq!(check("8.8.4.4", "auth-file = \"/etc/memcached.auth\"").len(), 0);
+    }
+}

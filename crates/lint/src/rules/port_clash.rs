@@ -1,0 +1,241 @@
+//! Detects two servers that listen on the same port of one machine, including TLS, UDP and cluster bus ports.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
+use cachewright_model::peers::{Network, Peer};
+use cachewright_model::{HostId, Memcached, Model, Node, NodeGroup};
+
+use crate::rule;
+
+rule!(builtin::PORT_CLASH);
+
+/// The bus port of a cluster node is this much above its client port (`CLUSTER_PORT_INCR`, cluster.h).
+const BUS_PORT_OFFSET: i128 = 10_000;
+
+/// A port that a server wants to listen on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct PortClaim<'m> {
+    machine: &'m str,
+    udp: bool,
+    port: i128,
+    span: Span,
+    node_span: Span,
+    owner: &'m str,
+    host: HostId,
+    purpose: PortUse,
+}
+
+/// What a port is for. Its `Display` text completes "... of `sessions`".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+enum PortUse {
+    #[strum(to_string = "the port")]
+    Clients,
+    #[strum(to_string = "the TLS port")]
+    Tls,
+    #[strum(to_string = "the port plus 10000, the cluster bus")]
+    Bus,
+    #[strum(to_string = "the cluster bus")]
+    ExplicitBus,
+    #[strum(to_string = "the sentinels")]
+    Sentinel,
+    #[strum(to_string = "the UDP port")]
+    Udp,
+}
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut claims: Vec<PortClaim<'_>> = Vec::new();
+    for servers in NodeGroup::all(model) {
+        for node in servers.nodes {
+            claims.extend(server_claims(model, &servers, node));
+        }
+    }
+    for memcached in &model.memcached {
+        for node in &memcached.nodes {
+            claims.extend(memcached_claims(model, memcached, node));
+        }
+    }
+    claims.sort();
+    // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
+    let mut clashes: BTreeMap<(&str, &str), Vec<(PortClaim<'_>, PortClaim<'_>)>> = BTreeMap::new();
+    for same in claims.chunk_by(|a, b| (a.machine, a.udp, a.port) == (b.machine, b.udp, b.port)) {
+        let Some((first, others)) = same.split_first() else { continue };
+        for other in others {
+            clashes.entry((first.owner, other.owner)).or_default().push((*first, *other));
+        }
+    }
+    for clash in clashes.values() {
+        if let Some(((first, other), further_clashes)) = clash.split_first() {
+            diagnostics.push(diagnostic(model, *first, *other, further_clashes));
+        }
+    }
+}
+
+fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) -> Vec<PortClaim<'m>> {
+    if servers.has_invalid(&["port", "tls-port", "tls-cluster", "cluster-port"]) {
+        return Vec::new();
+    }
+    let claim = |purpose, port, name| PortClaim {
+        machine: model.machine_address(node.host),
+        udp: false,
+        port,
+        span: servers.config_for(node).setting_or_node_span(name),
+        node_span: node.span,
+        owner: if model.has_spec { &servers.name.value } else { &node.id.0 },
+        host: node.host,
+        purpose,
+    };
+    let clients = if servers.deployment.is_some() { PortUse::Clients } else { PortUse::Sentinel };
+    let port = servers.config_for(node).configured_integer("port").unwrap_or(i128::from(node.port));
+    let tls_port = servers.config_for(node).configured_integer("tls-port").unwrap_or(0);
+    let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
+    if servers.in_cluster() {
+        let (base, name) = if servers.config_for(node).bool_equals("tls-cluster", true) {
+            (tls_port, "tls-port")
+        } else {
+            (port, "port")
+        };
+        claims.push(
+            match servers.config_for(node).configured_integer("cluster-port").filter(|port| *port != 0) {
+                Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
+                None => claim(PortUse::Bus, if base == 0 { 0 } else { base + BUS_PORT_OFFSET }, name),
+            },
+        );
+    }
+    claims.retain(|claim| claim.port != 0);
+    claims
+}
+
+fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) -> Vec<PortClaim<'m>> {
+    if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
+        return Vec::new();
+    }
+    let number =
+        |name: &str| node.overrides.get(name).and_then(|option| option.first_arg()?.parse::<i128>().ok());
+    let claim = |purpose, port, name| PortClaim {
+        machine: model.machine_address(node.host),
+        udp: purpose == PortUse::Udp,
+        port,
+        span: node.overrides.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
+        node_span: node.span,
+        owner: &memcached.name.value,
+        host: node.host,
+        purpose,
+    };
+    let tcp = claim(PortUse::Clients, i128::from(node.port), "port");
+    // UDP is off by default (memcached.c, since 1.5.6).
+    let udp = claim(PortUse::Udp, number("udp-port").unwrap_or(0), "udp-port");
+    [tcp, udp].into_iter().filter(|claim| claim.port != 0).collect()
+}
+
+fn diagnostic(
+    model: &Model,
+    first: PortClaim<'_>,
+    other: PortClaim<'_>,
+    further_clashes: &[(PortClaim<'_>, PortClaim<'_>)],
+) -> Diagnostic {
+    let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
+    let noun = if first.udp { "UDP port" } else { "port" };
+    let place = if model.has_spec { format!("`{other_host}`") } else { other_host.clone() };
+    let is_one_server = !model.has_spec && first.host == other.host;
+    let title = if is_one_server {
+        format!("`{}` uses {noun} {} twice", first.owner, first.port)
+    } else if first.owner == other.owner {
+        format!("two servers of `{}` use {noun} {} of {place}", first.owner, first.port)
+    } else {
+        format!("`{}` and `{}` both use {noun} {} of {place}", first.owner, other.owner, first.port)
+    };
+    // If one line sets the port of both, point at the nodes instead.
+    let (span, related) =
+        if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
+    let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
+    // Compose profiles or Swarm constraints may keep two services apart, and flags may override a file.
+    let is_uncertain = |peer: &Peer| {
+        peer.name.span == other.node_span && matches!(peer.network(), Network::DockerHost | Network::Unknown)
+    };
+    if !is_one_server && model.peers.iter().any(is_uncertain) {
+        diagnostic.level = Level::Warning;
+    }
+    if span != related {
+        diagnostic = diagnostic
+            .label(format!("{} of `{}`", other.purpose, other.owner))
+            .related(related, format!("{} of `{}`", first.purpose, first.owner));
+    }
+    if other_host != first_host {
+        diagnostic = diagnostic.related(
+            model.host(first.host).address.span,
+            format!("`{first_host}` and `{other_host}` are one machine, {}", first.machine),
+        );
+    }
+    let mut hosts: Vec<&str> =
+        further_clashes.iter().map(|(_, other)| model.host(other.host).name.value.as_str()).collect();
+    hosts.sort_unstable();
+    hosts.dedup();
+    hosts.retain(|host| host != other_host);
+    if !hosts.is_empty() {
+        diagnostic = diagnostic.note(format!("they also clash on {}", quoted_list(&hosts)));
+    }
+    diagnostic.help(format!("give one of them another {noun}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    const HOSTS: &str = "[hosts]\na = { address = \"127.0.0.1\" }\nb = { address = \"127.0.0.2\" }\nc = { address = \"127.0.0.3\" }\n";
+
+    fn clashes(rest: &str) -> usize {
+        let names = rule_names(&format!("format = 1\nname = \"x\"\n{HOSTS}{rest}"));
+        assert!(names.iter().all(|name| *name == "port-clash"), "{names:?}");
+        names.len()
+    }
+
+    const CLUSTER: &str =
+        "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\n";
+
+    #[test]
+    fn the_bus_of_a_cluster_counts() {
+        let other = |port| {
+            format!(
+                "{CLUSTER}port = 7000\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\nport = {port}\n"
+            )
+        };
+        assert_eq!(clashes(&other(17000)), 1, "one finding for both hosts");
+        assert_eq!(clashes(&other(17001)), 0);
+    }
+
+    #[test]
+    fn localhost_is_an_address() {
+        let hosts = HOSTS.replace("127.0.0.2", "localhost");
+        let server = "version = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\", \"c\"]\n";
+        let names = rule_names(&format!("format = 1\nname = \"x\"\n{hosts}[redis.s]\n{server}"));
+        assert_eq!(names, ["port-clash"]);
+    }
+
+    #[test]
+    fn sentinels_count() {
+        let spec = |port| {
+            format!(
+                "[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n\
+                 [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\nport = {port}\ninitial-primary = \"a\"\n\
+                 replicas = [\"b\", \"c\"]\nsentinel = {{ set = \"m\", quorum = 2 }}\n"
+            )
+        };
+        assert_eq!(clashes(&spec(26379)), 1);
+        assert_eq!(clashes(&spec(6379)), 0);
+    }
+
+    #[test]
+    fn udp_and_tcp_do_not_clash_with_each_other() {
+        let spec = |port, udp| {
+            format!(
+                "[memcached.f]\nversion = \"1.6.18\"\nhosts = [\"a\", \"b\", \"c\"]\nport = 11211\n\
+                 config = {{ udp-port = {udp} }}\n\
+                 [memcached.g]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nport = {port}\nconfig = {{ udp-port = 5000 }}\n"
+            )
+        };
+        assert_eq!(clashes(&spec(5000, 11211)), 0);
+        assert_eq!(clashes(&spec(11211, 0)), 1);
+        assert_eq!(clashes(&spec(11212, 5000)), 1);
+    }
+}

@@ -1,0 +1,143 @@
+//! Detects an ACL user who cannot log in, run any command, or access any key.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::users::{AclSelector, Permissions};
+use cachewright_model::{Deployment, Model, User};
+use cachewright_servers::text::acl::AclRule;
+
+use super::undone_rule::cancelling_rule;
+use crate::access::{has_invalid_auth_settings, password_syntax};
+use crate::rule;
+
+rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
+    }
+}
+
+fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.permissions(user);
+    let name = &user.name.value;
+    // `undone-rule` reports permissions that a later rule revokes.
+    let undone = (0..user.rules.len()).any(|index| cancelling_rule(deployment, user, index).is_some());
+    let spec = deployment.spec.users.get(name)?;
+    let diagnostic =
+        |span: Span, title: String| Diagnostic::new(RULE, span, title).owned_by(&deployment.name);
+    if undone {
+        return None;
+    }
+    if !permissions.enabled {
+        // An explicit `off` is deliberate. Only `reset` is reported, because it is easy to miss that it disables a
+        // user.
+        let reset = user.rules.iter().rfind(|rule| rule.value == AclRule::Reset)?;
+        let off = user.rules.iter().any(|rule| rule.value == AclRule::Off);
+        return (!off).then(|| {
+            diagnostic(reset.span, format!("`{name}` cannot log in: `reset` in its rules disables it"))
+                .help("remove `reset`, which has no use in a file, or write `on` after it")
+        });
+    }
+    if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() {
+        let off = if model.has_spec { "enabled = false" } else { "off" };
+        return Some(
+            diagnostic(user.name.span, format!("`{name}` cannot log in: it has no password"))
+                .help(format!("add `{}`, or `{off}` to keep it for later", password_syntax(model)))
+                .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
+        );
+    }
+    let span = spec.rules.as_ref().map_or(user.name.span, |rules| rules.span);
+    if permissions.all_selectors().all(AclSelector::has_no_commands) {
+        return Some(
+            diagnostic(span, format!("`{name}` cannot run any command"))
+                .help("allow some in its rules, such as `+@read +@write -@dangerous`")
+                .note("it can log in, but every command is refused (\"NOPERM …\")"),
+        );
+    }
+    if lacks_keys(permissions) {
+        return Some(
+            diagnostic(span, format!("`{name}` cannot use any key: its rules have no key pattern"))
+                .help("add the keys it needs, such as `~session:*`, or `~*` for all")
+                .note("every command that takes a key is refused (\"NOPERM …\")"),
+        );
+    }
+    None
+}
+
+/// Whether a user may run commands that take keys, but has no key pattern. Users who may run `INFO` are exempt.
+fn lacks_keys(permissions: &Permissions) -> bool {
+    // All commands of these categories take a key.
+    const DATA_CATEGORIES: [&str; 8] =
+        ["string", "hash", "list", "set", "sortedset", "stream", "bitmap", "hyperloglog"];
+    let has_keys = permissions.all_selectors().any(|selector| selector.all_keys || !selector.keys.is_empty());
+    let has_data_commands = || {
+        permissions.all_selectors().flat_map(AclSelector::commands).any(|command| {
+            let facts = command.revisions.last();
+            facts.is_some_and(|facts| {
+                facts.categories.iter().any(|category| DATA_CATEGORIES.contains(category))
+            })
+        })
+    };
+    !has_keys && !permissions.allows("info", None) && has_data_commands()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{diagnose, rule_names, standalone_spec};
+
+    fn spec(version: &str, user: &str) -> String {
+        standalone_spec("redis", version, &format!("[redis.s.users.app]\n{user}"))
+    }
+
+    fn title(user: &str) -> Option<String> {
+        let found = diagnose(&spec("7.2", user));
+        assert!(found.len() < 2, "{user}: {found:?}");
+        found.into_iter().next().map(|diagnostic| diagnostic.title)
+    }
+
+    const PASSWORD: &str = "passwords = { env = \"P\" }\n";
+
+    #[test]
+    fn users_who_cannot_log_in() {
+        assert_eq!(title("rules = \"~* +get\"").unwrap(), "`app` cannot log in: it has no password");
+        assert_eq!(title("rules = \"~* +get\"\nenabled = false"), None);
+        assert_eq!(title("rules = \"off ~* +get\""), None);
+        let hash = "0123456789abcdef".repeat(4);
+        assert_eq!(title(&format!("rules = \"#{hash} ~* +get\"")), None);
+        let reset = title(&format!("{PASSWORD}rules = \"reset ~* +get\""));
+        assert!(reset.unwrap().contains("`reset`"));
+        assert_eq!(title(&format!("{PASSWORD}rules = \"reset on ~* +get\"")), None);
+    }
+
+    #[test]
+    fn users_without_commands_or_keys_are_reported() {
+        assert_eq!(title(PASSWORD).unwrap(), "`app` cannot run any command");
+        assert_eq!(title(&format!("{PASSWORD}rules = \"~*\"")).unwrap(), "`app` cannot run any command");
+        assert!(title(&format!("{PASSWORD}rules = \"+get\"")).unwrap().contains("no key pattern"));
+        assert!(
+            title(&format!("{PASSWORD}rules = \"+@all -@dangerous\"")).unwrap().contains("no key pattern")
+        );
+        assert_eq!(
+            title(&format!("{PASSWORD}rules = \"~* +get -@all\"")).unwrap().split(' ').nth(1),
+            Some("does")
+        );
+        for valid in ["+ping", "+info +config|get +slowlog", "+@all", "+@connection", "~a +get", "(~a +get)"]
+        {
+            assert_eq!(title(&format!("{PASSWORD}rules = \"{valid}\"")), None, "{valid}");
+        }
+    }
+
+    #[test]
+    fn unreadable_values_are_reported_once() {
+        for broken in [
+            "passwords = \"pw\"\nrules = \"~* +get\"",
+            "passwords = { env = \"P\" }\nrules = 3",
+            "passwords = 3",
+            "rules = \"+nope\"",
+        ] {
+            assert_eq!(rule_names(&spec("7.2", broken)).len(), 1, "{broken}");
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! Detects a health check that sends no password to a server that needs one.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::runtime::{Platform, ProbeAction, ProbeKind};
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("probe-without-login", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let listeners = server.listeners().filter(|_| server.requires_login() == Some(true))?;
+    let anonymous = server.runtime.probes.iter().filter_map(|probe| match probe.action {
+        ProbeAction::Cli { port, uses_tls, logs_in: false, checks_reply: Some(checks_reply) } => (Some(port)
+            == if uses_tls { listeners.tls } else { listeners.plain })
+        .then_some((probe, checks_reply)),
+        _ => None,
+    });
+    // Any reply is enough to show that a server is alive.
+    let relevant =
+        anonymous.filter(|(probe, checks_reply)| *checks_reply || probe.kind != ProbeKind::Liveness);
+    let (probe, checks_reply) = relevant.max_by_key(|(_, checks_reply)| *checks_reply)?;
+    let help = "set the variable `REDISCLI_AUTH` to the password";
+    let diagnostic = if checks_reply {
+        Diagnostic::new(
+            RULE,
+            probe.span,
+            format!("the {} of {server} always fails: it does not log in", probe.kind),
+        )
+        .help(help)
+        .note(probe.kind.effect_of_failure())
+    } else {
+        let title =
+            format!("the {} of {server} does not log in, and takes \"NOAUTH\" for success", probe.kind);
+        Diagnostic::new(RULE, probe.span, title)
+            .help(format!("{help}, and check the reply, for example with `ping | grep PONG` in a shell"))
+            .note("the client exits with 0 after an error reply, so a server that is still loading counts as ready")
+    };
+    Some(match server.runtime.platform {
+        Platform::Kubernetes => diagnostic
+            .note("in a probe, Kubernetes does not expand `$(NAME)` if the value comes from a Secret"),
+        _ => diagnostic,
+    })
+}

@@ -1,0 +1,80 @@
+//! Detects files that a server must write on a read-only mount or root file system.
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::Model;
+use cachewright_model::runtime::{Platform, Runtime};
+
+use crate::rule;
+use crate::runtime::{HostedServer, Program};
+
+rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let Some(server) = HostedServer::new(model) else { return };
+    if server.runtime.has_known_mounts() {
+        let output = || ["logfile", "unixsocket"].into_iter().find_map(|name| check_output(&server, name));
+        diagnostics.extend(check_sentinel_file(&server).or_else(|| check_data_dir(&server)).or_else(output));
+    }
+}
+
+fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let file =
+        server.runtime.config_file.as_ref().filter(|_| matches!(server.program, Program::Sentinel(_)))?;
+    let title =
+        format!("{server} does not start: a sentinel must write to {}, which is read-only", file.display());
+    let diagnostic = if_read_only(server.runtime, file, title).or_else(|| {
+        let mount = server.runtime.mount_containing(file).filter(|mount| mount.path == file.value)?;
+        let title =
+            format!("{server} cannot save its state: a file that is mounted alone cannot be replaced");
+        let diagnostic = Diagnostic::new(RULE, mount.span, title)
+            .note("it logs \"Device or resource busy\", and forgets every failover when it restarts");
+        Some(Diagnostic { level: Level::Warning, ..diagnostic })
+    })?;
+    Some(
+        diagnostic.help(
+            "before the first start, copy the file to a writable volume, and run the sentinel on the copy",
+        ),
+    )
+}
+
+fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (config, dir) = (server.redis()?, server.data_dir()?);
+    let writes_at_start = config.bool_equals("appendonly", true);
+    if !writes_at_start && !config.saves_snapshots() {
+        return None;
+    }
+    let title = format!("{server} cannot save its data: {} is read-only", dir.display());
+    let mut diagnostic =
+        if_read_only(server.runtime, &dir, title)?.help("make it writable, or mount a volume there");
+    if !writes_at_start {
+        diagnostic.level = Level::Warning;
+        diagnostic =
+            diagnostic.note("by default, it refuses all writes once a snapshot has failed (\"MISCONF\")");
+    }
+    Some(diagnostic)
+}
+
+fn check_output(server: &HostedServer<'_>, directive: &str) -> Option<Diagnostic> {
+    let path = Path::new(server.config()?.text(directive)?);
+    let title = format!("{server} cannot create its `{directive}`: {} is read-only", path.display());
+    Some(if_read_only(server.runtime, path, title)?.help("use a path on a writable volume"))
+}
+
+/// A diagnostic at what makes the path read-only.
+fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnostic> {
+    if let Some(mount) = runtime.mount_containing(path) {
+        // A drop-in on the host may add writable paths to a unit.
+        let level = if runtime.is_container() { RULE.level } else { Level::Warning };
+        return mount.is_read_only.then(|| Diagnostic { level, ..Diagnostic::new(RULE, mount.span, title) });
+    }
+    let root = runtime.read_only_root?;
+    // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
+    let may_be_volume = runtime.platform == Platform::Kubernetes
+        && runtime.image.is_none_or(|image| image.volume.iter().any(|volume| path.starts_with(volume)));
+    let is_on_root =
+        path.has_root() && !path.starts_with("/dev") && !path.starts_with("/proc") && !may_be_volume;
+    // Only a warning: Podman and systemd add writable directories of their own.
+    is_on_root.then(|| Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, root, title) })
+}

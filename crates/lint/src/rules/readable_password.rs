@@ -1,0 +1,105 @@
+//! Detects a privileged user's password that the observer can read with `CONFIG GET`.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::spec::SecretRef;
+use cachewright_model::users::{evaluate_rules, replication_rules};
+use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, User};
+
+use crate::access::{DEFAULT_USER, has_invalid_auth_settings};
+use crate::rule;
+
+rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+
+/// The settings that hold a user's password. `primaryauth` is Valkey's name for `masterauth`.
+const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let Some(observer) = &deployment.observer else { continue };
+        let mut reported: Vec<&SecretRef> = Vec::new();
+        for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {
+            let SettingValue::Secret(password) = &setting.value else { continue };
+            let mut users = deployment.users.iter().filter(|user| has_password(user, password));
+            let Some(user) = users.find(|user| exceeds_replication_permissions(deployment, user)) else {
+                continue;
+            };
+            if !reported.contains(&password) {
+                reported.push(password);
+                diagnostics.extend(diagnostic(deployment, observer, setting, user));
+            }
+        }
+    }
+}
+
+fn setting_on_any_node<'m>(deployment: &'m Deployment, name: &str) -> Option<&'m Setting> {
+    deployment.nodes.iter().find_map(|node| deployment.setting(node, name))
+}
+
+fn has_password(user: &User, password: &SecretRef) -> bool {
+    user.passwords.iter().any(|candidate| candidate.value.secret == *password)
+}
+
+fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool {
+    let (target, version) = (deployment.target, deployment.target.versions.first);
+    let needed = evaluate_rules(&replication_rules(target.engine, version), target, version, false);
+    let granted = deployment.permissions(user);
+    granted.enabled
+        && granted.all_selectors().any(|selector| needed.root.missing_commands(selector).next().is_some())
+}
+
+fn diagnostic(
+    deployment: &Deployment,
+    observer: &Login,
+    setting: &Setting,
+    user: &User,
+) -> Option<Diagnostic> {
+    let user = &user.name.value;
+    let title = format!("the observer can read the password of `{user}`, which allows more than replication");
+    let explicit = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
+    let help = if explicit && user == DEFAULT_USER {
+        "declare the user `default` with this password instead: servers then store only its hash"
+    } else {
+        "give replicas their own user: `replication = { user = \"replica\", password = … }`"
+    };
+    Some(
+        Diagnostic::new(RULE, setting.origin.span()?, title)
+            .related(observer.password.span, "anyone with this password can read the other one")
+            .help(help)
+            .note(format!("`CONFIG GET {}` shows it in plain text", setting.name))
+            .owned_by(&deployment.name),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    #[test]
+    fn passwords_for_replication_alone_may_be_read() {
+        let check = |rest: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+                 [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
+            ))
+        };
+        let observer = "observer = { user = \"o\", password = { env = \"O\" } }\n";
+        let dedicated = "replication = { user = \"r\", password = { env = \"R\" } }\n";
+        let shared = "replication = { password = { env = \"R\" } }\n";
+        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
+        let none: [&str; 0] = [];
+        assert_eq!(check(&format!("{observer}{dedicated}{default_user_toml}")), none);
+        assert_eq!(check(shared), none, "there is no observer");
+        assert_eq!(
+            check(&format!("{observer}{shared}")),
+            ["readable-password"],
+            "two settings, one password"
+        );
+        assert_eq!(
+            check(&format!("{observer}{dedicated}config.requirepass = {{ env = \"P\" }}\n")),
+            ["readable-password"]
+        );
+        let app = "users.app = { passwords = { env = \"A\" }, rules = \"~* &* +@all\" }\n";
+        let explicit = "config.masteruser = \"app\"\nconfig.masterauth = { env = \"A\" }\n";
+        assert_eq!(check(&format!("{observer}{explicit}{app}")), ["readable-password"]);
+    }
+}

@@ -1,0 +1,110 @@
+//! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
+//! directory.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup, SettingValue};
+use cachewright_servers::catalog::Version;
+use cachewright_servers::value::Value;
+
+use super::log_file_called_stdout::stream_logfile_span;
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+
+/// `unseen-include` does not report relative paths, because this rule does.
+const INCLUDE: &str = "include";
+const LOG: &str = "logfile";
+
+/// Since this version, the path of the log file is relative to the data directory.
+const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        let opens_log_early = servers.target.versions.first < LOG_IN_DATA_DIR_SINCE;
+        for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
+            let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
+                let stream = name == LOG && stream_logfile_span(server).is_some();
+                server.span(name).filter(|_| !stream && first_relative_path(server, name).is_some())
+            };
+            for (span, nodes) in group_by_span(servers, relative) {
+                let Some(path) = nodes.first().and_then(|server| first_relative_path(server, name)) else {
+                    continue;
+                };
+                diagnostics
+                    .push(diagnostic(name, &path, &describe_nodes(&nodes), span).owned_by(servers.owner()));
+            }
+        }
+    }
+}
+
+fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
+    const IN_WORKING_DIR: &str = "in the folder it is started in, which is `/` for the rendered unit";
+    let title = match name {
+        LOG => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
+        INCLUDE => format!("{subject} looks for `{path}` {IN_WORKING_DIR}"),
+        _ if path.contains('/') => format!("{subject} looks for `{path}` in its data folder"),
+        _ => format!("{subject} looks for `{path}` in the system's library folders"),
+    };
+    let diagnostic = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
+    match name {
+        LOG => {
+            diagnostic.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")")
+        }
+        INCLUDE => diagnostic
+            .help("or move the settings into the spec: cachewright cannot check an included file")
+            .note(MISSING_FILE_NOTE),
+        _ => diagnostic.note(MISSING_FILE_NOTE),
+    }
+}
+
+const MISSING_FILE_NOTE: &str = "if the file is not there, the server does not start";
+
+/// The first relative path of a directive.
+pub(super) fn first_relative_path(server: &EffectiveConfig<'_>, name: &str) -> Option<String> {
+    let values = match &server.setting(name)?.value {
+        SettingValue::Value(value) => std::slice::from_ref(value),
+        SettingValue::Values(values) => values,
+        SettingValue::Lines(_) | SettingValue::Secret(_) => return None,
+    };
+    let path = |value: &Value| match value {
+        Value::Args(args) => args.first().cloned(),
+        Value::Text(text) => Some(text.clone()),
+        _ => None,
+    };
+    let path = values.iter().filter_map(path).find(|path| !path.is_empty() && !path.starts_with(b"/"))?;
+    String::from_utf8(path).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn an_include_has_one_finding() {
+        let check_with = |config: &str| {
+            rule_names(&Example::failing(super::RULE).spec.replace("loadmodule = \"bloom.so\"", config))
+        };
+        assert_eq!(check_with("include = \"base.conf\""), ["relative-path"]);
+        assert_eq!(check_with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
+        assert_eq!(check_with("include = \"/etc/redis/base.conf\""), ["unseen-include"]);
+    }
+    #[test]
+    fn redis_6_opens_its_log_before_it_enters_the_data_directory() {
+        let check_with = |version: &str, file: &str| {
+            let spec = Example::failing(super::RULE)
+                .spec
+                .replace("loadmodule = \"bloom.so\"", &format!("logfile = \"{file}\""));
+            rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
+        };
+        for file in ["redis.log", "logs/redis.log"] {
+            assert_eq!(check_with("6.0", file), ["relative-path"], "{file}");
+            assert_eq!(check_with("6.2", file), ["relative-path"], "{file}");
+            assert_eq!(check_with("7.0", file), [""; 0], "{file}");
+        }
+        assert_eq!(check_with("6.2", "/var/log/redis/redis.log"), [""; 0]);
+        assert_eq!(check_with("6.2", ""), [""; 0]);
+        assert_eq!(check_with("6.2", "stdout"), ["log-file-called-stdout"]);
+    }
+}

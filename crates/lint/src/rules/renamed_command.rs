@@ -1,0 +1,35 @@
+//! Detects `rename-command` in deployments with ACL users, which can restrict commands per user instead.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+
+use crate::rule;
+
+rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !deployment.spec.users.is_empty()) {
+        let mut nodes = deployment.nodes.iter();
+        let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
+        let Some(span) = setting.and_then(|setting| setting.origin.span()) else { continue };
+        let name = &deployment.name.value;
+        let title = format!("`{name}` renames commands for everyone instead of denying them to some users");
+        diagnostics.push(
+            Diagnostic::new(RULE, span, title)
+                .help("remove the line, and forbid the command in the rules of users")
+                .owned_by(name),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn nothing_is_reported_without_the_setting() {
+        let spec = Example::failing(super::RULE).spec.replace("rename-command", "#");
+        assert_eq!(rule_names(&spec).len(), 0);
+    }
+}

@@ -1,0 +1,79 @@
+//! Detects a replica on the same machine as its primary.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, builtin, quoted_list};
+use cachewright_model::failover::replication_groups;
+use cachewright_model::spec::Survives;
+use cachewright_model::{Deployment, Model, Node, Topology};
+
+use crate::rule;
+
+rule!(builtin::REPLICA_PLACEMENT);
+
+/// Skips clusters: `model::placement` reports those.
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
+            || deployment.invalid_settings.contains("survives");
+        let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        if !intended && !is_cluster && (model.has_spec || spans_known_machines(model, deployment)) {
+            diagnostics.append(check_deployment(model, deployment).into_iter().collect());
+        }
+    }
+}
+
+/// Files cannot declare `survives`, so a set that is all on one machine counts as intended.
+fn spans_known_machines(model: &Model, Deployment { nodes, .. }: &Deployment) -> bool {
+    nodes.iter().all(|node| model.is_host_known(node))
+        && nodes.iter().any(|node| model.machine_address(node.host) != model.machine_address(nodes[0].host))
+}
+
+/// One finding for all replicas of a deployment that are on the machine of their primary.
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let on_one_machine = |(primary, replicas): (usize, Vec<usize>)| {
+        let primary = deployment.nodes.get(primary)?;
+        let replicas = replicas.into_iter().filter_map(|replica| deployment.nodes.get(replica));
+        let same =
+            |replica: &&Node| model.machine_address(replica.host) == model.machine_address(primary.host);
+        Some(replicas.filter(same).map(move |replica| (primary, replica)).collect::<Vec<_>>())
+    };
+    let pairs: Vec<(&Node, &Node)> =
+        replication_groups(deployment).into_iter().filter_map(on_one_machine).flatten().collect();
+    let ((primary, replica), others) = pairs.split_first()?;
+    let (primary_host, replica_host) = (model.host(primary.host), model.host(replica.host));
+    let title = format!(
+        "the replica `{}` of `{}` is on the machine of its primary `{}`",
+        replica.id, deployment.name.value, primary.id
+    );
+    let mut diagnostic = Diagnostic::new(RULE, replica.span, title);
+    if primary.span != replica.span {
+        diagnostic = diagnostic.label("a replica").related(primary.span, "its primary");
+    }
+    if primary_host.name.value != replica_host.name.value {
+        let same = format!("`{}` has the same address", replica_host.name.value);
+        diagnostic = diagnostic.related(primary_host.address.span, same);
+    }
+    if !others.is_empty() {
+        let others: Vec<&str> = others.iter().map(|(_, replica)| replica.id.0.as_str()).collect();
+        diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
+    }
+    diagnostic = diagnostic.note("if the machine fails, both fail").owned_by(&deployment.name);
+    Some(if model.has_spec {
+        diagnostic.help("put it on another host, or write `survives = \"nothing\"` if this is intended")
+    } else {
+        Diagnostic { level: Level::Warning, ..diagnostic.help("put it on another host") }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    #[test]
+    fn all_replicas_of_a_deployment_are_one_finding_unless_intended() {
+        let text = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+            topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n";
+        assert_eq!(rule_names(text), ["replica-placement"]);
+        assert!(rule_names(&format!("{text}survives = \"nothing\"\n")).is_empty());
+        assert_eq!(rule_names(&format!("{text}survives = \"host\"\n")).len(), 2);
+    }
+}

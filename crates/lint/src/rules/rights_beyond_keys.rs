@@ -1,0 +1,162 @@
+//! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_model::users::Permissions;
+use cachewright_model::{Deployment, Model, User};
+use cachewright_servers::catalog::acl;
+use cachewright_servers::text::acl::AclRule;
+
+use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings};
+use crate::rule;
+
+rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+
+/// Commands without a key that affect all keys, the worst first.
+const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
+    ("flushall", None),
+    ("flushdb", None),
+    ("swapdb", None),
+    ("acl", Some("setuser")),
+    ("config", Some("set")),
+    ("replicaof", None),
+    ("slaveof", None),
+    ("psync", None),
+    ("sync", None),
+    ("monitor", None),
+    ("cluster", Some("reset")),
+    ("failover", None),
+    ("shutdown", None),
+];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let declared_users =
+            deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
+    }
+}
+
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.permissions(user);
+    let is_limited_to_key_patterns =
+        permissions.all_selectors().all(|selector| !selector.all_keys) && !permissions.root.keys.is_empty();
+    if !is_limited_to_key_patterns || !permissions.enabled {
+        return None;
+    }
+    let commands: Vec<String> = GLOBAL_COMMANDS
+        .into_iter()
+        .filter(|(name, sub)| {
+            permissions.allows(name, *sub) && !has_explicit_rule(deployment, user, name, *sub)
+        })
+        .map(|(name, sub)| sub.map_or_else(|| name.to_owned(), |sub| format!("{name}|{sub}")))
+        .collect();
+    if commands.is_empty() {
+        return None;
+    }
+    let is_pattern = |rule: &&Spanned<AclRule>| matches!(rule.value, AclRule::KeyPattern { .. });
+    let pattern = user.rules.iter().find(is_pattern)?;
+    let last = user.rules.last()?;
+    let name = &user.name.value;
+    let title = format!(
+        "`{name}` is limited to `{}`, but can run {}",
+        describe_patterns(permissions),
+        abbreviated_quoted_list(&commands)
+    );
+    let mut diagnostic = Diagnostic::new(RULE, pattern.span, title)
+        .label("only limits commands that take keys")
+        .help("add `-@dangerous` at the end of its rules")
+        .note("key patterns do not limit commands without a key: these affect all keys");
+    // Offer a fix only if the span covers exactly the last ACL rule. A TOML escape in the string makes it inexact.
+    let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
+    if format_acl_rule(&last.value).len() == width {
+        diagnostic = diagnostic.unsafe_fix(Span { start: last.span.end, ..last.span }, " -@dangerous");
+    }
+    Some(diagnostic.owned_by(&deployment.name))
+}
+
+/// Whether one of the user's ACL rules names the command, or forbids a category that contains it. Allowing a command by
+/// name is deliberate. A command that is forbidden and then allowed again is reported by `undone-rule`.
+fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
+    let target = deployment.target;
+    let facts = acl::command(target, command, sub)
+        .or_else(|| acl::command(target, command, None))
+        .and_then(|command| command.at(target.versions.first));
+    user.rules.iter().any(|rule| match &rule.value {
+        AclRule::Command { name, .. } => name == command,
+        AclRule::Category { allow: false, name } => {
+            facts.is_some_and(|facts| facts.categories.contains(&name.as_str()))
+        }
+        _ => false,
+    })
+}
+
+/// The key pattern, or the first of several.
+fn describe_patterns(permissions: &Permissions) -> String {
+    let first =
+        permissions.root.keys.first().map(|(.., pattern)| String::from_utf8_lossy(pattern).into_owned());
+    let first = first.unwrap_or_default();
+    match permissions.root.keys.len() {
+        0 | 1 => first,
+        _ => format!("{first} …"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Edit;
+
+    use crate::testing::{diagnose, rule_names, standalone_spec};
+
+    fn spec(engine: &str, version: &str, rules: &str) -> String {
+        let user = format!("[{engine}.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"");
+        standalone_spec(engine, version, &user)
+    }
+
+    #[test]
+    fn the_write_category_includes_flushall() {
+        let none: [&str; 0] = [];
+        for (engine, version) in
+            [("redis", "6.0"), ("redis", "6.2"), ("redis", "7.2"), ("redis", "8.0"), ("valkey", "9.1")]
+        {
+            let check = |rules: &str| rule_names(&spec(engine, version, rules));
+            assert_eq!(check("~a:* +@write"), ["rights-beyond-keys"], "{engine} {version}");
+            assert_eq!(check("~a:* +@all"), ["rights-beyond-keys"]);
+            for valid in [
+                "~a:* +@read",
+                "~a:* +@read +@write -@dangerous",
+                "~a:* +@all -@dangerous",
+                "~* +@all",
+                "~* +@write",
+                "~a:* +get +flushdb",
+                "~a:* +@all -@dangerous +flushall",
+                "+info +monitor",
+            ] {
+                assert_eq!(check(valid), none, "{engine} {version} {valid}");
+            }
+        }
+    }
+
+    #[test]
+    fn reversed_rules_are_left_to_undone_rule() {
+        let check = |rules: &str| rule_names(&spec("redis", "7.2", rules));
+        assert_eq!(check("~a:* -@dangerous +@read +@write"), ["undone-rule"]);
+        assert_eq!(check("~a:* -flushall -flushdb -swapdb +@write"), ["undone-rule"]);
+    }
+
+    #[test]
+    fn the_commands_are_named_and_the_fix_works() {
+        let text = spec("redis", "7.2", "~a:* ~b:* +@all");
+        let found = &diagnose(&text)[0];
+        assert_eq!(
+            found.title,
+            "`app` is limited to `a:* …`, but can run `flushall`, `flushdb`, `swapdb` and 10 more"
+        );
+        let fix = found.fix.clone().unwrap();
+        let mut fixed = text.clone();
+        let [Edit::Replace { span, text: new }] = &fix.edits[..] else { panic!("{fix:?}") };
+        fixed.replace_range(span.range(), new);
+        assert_eq!(rule_names(&fixed), [""; 0], "{fixed}");
+        // A TOML escape makes the span inexact, so no fix is offered.
+        assert!(diagnose(&spec("redis", "7.2", "~a +\\u0040all"))[0].fix.is_none());
+    }
+}

@@ -1,0 +1,90 @@
+//! Detects a secret that two ACL users share, or that one user lists twice.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_model::spec::UserPassword;
+use cachewright_model::{Deployment, Model, User};
+
+use crate::access::has_invalid_auth_settings;
+use crate::rule;
+
+rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        for (index, user) in deployment.users.iter().enumerate() {
+            diagnostics.extend(check_duplicate(deployment, user));
+            diagnostics.extend(check_shared(deployment, user, &deployment.users[..index]));
+        }
+    }
+}
+
+/// Reports a secret that a user lists twice.
+fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let (index, duplicate) = user.passwords.iter().enumerate().find(|(index, password)| {
+        user.passwords[..*index].iter().any(|earlier| earlier.value == password.value)
+    })?;
+    let first = user.passwords[..index].iter().find(|earlier| earlier.value == duplicate.value)?;
+    let title = format!("two passwords of `{}` use the same secret", user.name.value);
+    Some(
+        Diagnostic::new(RULE, duplicate.span, title)
+            .related(first.span, "first used here")
+            .help("write the secret of the other password, or remove this one")
+            .owned_by(&deployment.name),
+    )
+}
+
+/// Reports a secret that `user` shares with one of the `earlier` users, unless cachewright generated both users.
+fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
+    let find_password = |other: &User, password: &Spanned<UserPassword>| {
+        other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)
+    };
+    let (password, other, other_span) = user.passwords.iter().find_map(|password| {
+        let both_derived = |other: &&User| other.derived_from.is_some() && user.derived_from.is_some();
+        let mut others = earlier.iter().filter(|other| !both_derived(other));
+        others.find_map(|other| Some((password, other, find_password(other, password)?)))
+    })?;
+    let title = format!("`{}` and `{}` have the same password", other.name.value, user.name.value);
+    Some(
+        Diagnostic::new(RULE, password.span, title)
+            .related(other_span, format!("`{}` has it here", other.name.value))
+            .help("give each user its own secret")
+            .note("anyone who can log in as one can also log in as the other")
+            .owned_by(&deployment.name),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    fn check_replicated(rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
+        ))
+    }
+
+    #[test]
+    fn each_pair_is_reported_once() {
+        let none: [&str; 0] = [];
+        let user = |name: &str, env: &str| {
+            format!("users.{name} = {{ passwords = [{env}], rules = \"~* +get\" }}\n")
+        };
+        let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
+        let (a, b, r) = ("{ env = \"A\" }", "{ env = \"B\" }", "{ env = \"R\" }");
+        assert_eq!(check_replicated(&format!("{login}{}{}", user("one", a), user("two", b))), none);
+        assert_eq!(
+            check_replicated(&format!("{login}{}{}", user("one", a), user("two", a))),
+            ["same-password"]
+        );
+        assert_eq!(
+            check_replicated(&format!("{login}{}", user("one", &format!("{a}, {a}")))),
+            ["same-password"]
+        );
+        assert_eq!(check_replicated(&format!("{login}{}", user("one", r))), ["same-password"]);
+        let three = format!("{login}{}{}{}", user("one", a), user("two", a), user("three", a));
+        assert_eq!(check_replicated(&three), ["same-password", "same-password"]);
+        // The user is only declared to keep its old password.
+        assert_eq!(check_replicated(&format!("{login}users.r = {{ passwords = [{b}] }}\n")), none);
+    }
+}

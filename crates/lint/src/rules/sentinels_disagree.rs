@@ -1,0 +1,71 @@
+//! Detects sentinels of one primary whose `monitor` lines differ.
+
+use std::net::IpAddr;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_model::Model;
+use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
+
+use crate::rule;
+
+rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+
+const HELP: &str = "give all sentinels the same `sentinel monitor` line";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let links: Vec<Link<'_>> =
+        model.peers.links().filter(|link| matches!(link.kind, LinkKind::Voting { .. })).collect();
+    for to_others in links.chunk_by(|a, b| a.span == b.span) {
+        // Report the sentinel that differs from most others. Of two, report the second.
+        let mut differences: Vec<Diagnostic> = to_others.iter().filter_map(compare).collect();
+        let is_first_of_two = matches!(to_others, [link] if link.client.name.span < link.server.name.span);
+        if differences.len() * 2 > to_others.len() && !is_first_of_two {
+            diagnostics.push(differences.swap_remove(0));
+        }
+    }
+    for peer in model.peers.iter() {
+        diagnostics.extend(
+            peer.monitored
+                .iter()
+                .filter_map(|(name, address)| check_address(&model.peers, peer, name, address)),
+        );
+    }
+}
+
+fn compare(link: &Link<'_>) -> Option<Diagnostic> {
+    let LinkKind::Voting { own, other } = link.kind else { return None };
+    let (subject, note) = if own.master_name != other.master_name {
+        ("names for one primary", "only sentinels that use the same name find each other and vote together")
+    } else if own.quorum.value != other.quorum.value {
+        ("quorums", "the lowest one decides when a failover starts")
+    } else {
+        return None;
+    };
+    let title =
+        format!("`{}` and `{}` have different {subject}", link.client.name.value, link.server.name.value);
+    let related = link.server.monitored.get(&other.master_name)?.span;
+    Some(Diagnostic::new(RULE, link.span, title).related(related, "the other sentinel").help(HELP).note(note))
+}
+
+/// Reports the one sentinel of a numbered series that monitors another server than all the rest.
+fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Address>) -> Option<Diagnostic> {
+    let siblings = peers.iter().filter(|other| other.name != peer.name && other.is_sibling_of(peer));
+    let others: Vec<_> = siblings.filter_map(|other| other.monitored.get(name)).collect();
+    let [usual, _, ..] = others.as_slice() else { return None };
+    if usual.value == address.value || others.iter().any(|other| other.value != usual.value) {
+        return None;
+    }
+    let is_ip = |address: &Address| !address.is_loopback() && address.host.parse::<IpAddr>().is_ok();
+    let is_another_server = match (peers.resolve(peer, address), peers.resolve(peer, usual)) {
+        // `wrong-primary` reports a replica, and a wrong port.
+        (Some((index, server)), Some((usual, _))) => index != usual && server.replicaof().is_none(),
+        _ => is_ip(address) && is_ip(usual) && peers.on_host(peer, address).next().is_none(),
+    };
+    is_another_server.then(|| {
+        let title =
+            format!("`{}` looks for `{name}` at another address than the other sentinels", peer.name.value);
+        Diagnostic::new(RULE, address.span, title)
+            .related(usual.span, "the others use this address")
+            .help(HELP)
+    })
+}

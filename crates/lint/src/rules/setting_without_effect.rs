@@ -1,0 +1,249 @@
+//! Detects tuning settings for a feature that is off, such as `lfu-log-factor` without an LFU policy.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting};
+use cachewright_servers::catalog::{DirectiveGroup, ValueKind};
+use cachewright_servers::value::Value;
+
+use super::unlimited_memory::lacks_required_limit;
+use crate::rule;
+
+rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Spec);
+
+/// The directives that enable the features which the dependent settings tune.
+const PREREQUISITES: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
+
+/// A setting that depends on another directive.
+struct DependentSetting<'m> {
+    deployment: &'m str,
+    name: &'m str,
+    /// Why the setting has no effect on the first node; `None` if it takes effect on at least one node.
+    unmet: Option<UnmetPrerequisite>,
+    /// Where the prerequisite is set.
+    prerequisite_span: Option<Span>,
+}
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut by_span: BTreeMap<Span, DependentSetting<'_>> = BTreeMap::new();
+    for deployment in &model.deployments {
+        let servers = NodeGroup::from_deployment(deployment);
+        if servers.has_invalid(&PREREQUISITES) {
+            continue;
+        }
+        for (span, new) in
+            EffectiveConfig::for_group(servers).flat_map(|server| dependent_settings(deployment, &server))
+        {
+            let is_used = new.unmet.is_none();
+            let dependent = by_span.entry(span).or_insert(new);
+            if is_used {
+                dependent.unmet = None;
+            }
+        }
+    }
+    for (span, dependent) in by_span {
+        let Some(unmet) = dependent.unmet else { continue };
+        let title =
+            format!("`{}` has no effect on `{}`: {}", dependent.name, dependent.deployment, unmet.reason);
+        let mut diagnostic =
+            Diagnostic::new(RULE, span, title).help(format!("remove it, or {}", unmet.remedy));
+        if let Some(cause) = dependent.prerequisite_span.filter(|cause| *cause != span) {
+            diagnostic = diagnostic.related(cause, "because of this");
+        }
+        diagnostics.push(diagnostic.owned_by(dependent.deployment));
+    }
+}
+
+/// A server's dependent settings, with their spans.
+fn dependent_settings<'m>(
+    deployment: &'m Deployment,
+    server: &EffectiveConfig<'m>,
+) -> Vec<(Span, DependentSetting<'m>)> {
+    let directives = server.settings().filter_map(|setting| setting.directive);
+    let defragmentation =
+        directives.filter(|directive| directive.group == DirectiveGroup::ActiveDefragmentation);
+    let names = DEPENDENT_SETTINGS.into_iter().chain(defragmentation.map(|directive| directive.name));
+    let Some(eviction) = eviction(server) else { return Vec::new() };
+    let evaluate = |name| {
+        let setting = server.setting(name)?;
+        let prerequisite = prerequisite(server, setting, eviction)?;
+        // Skip unmet prerequisites that another rule already reports.
+        let unmet =
+            prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, server, prerequisite.name));
+        let cause = unmet.and_then(|_| server.span(prerequisite.name));
+        let dependent = DependentSetting {
+            deployment: &deployment.name.value,
+            name: &setting.name,
+            unmet,
+            prerequisite_span: cause,
+        };
+        Some((setting.origin.span()?, dependent))
+    };
+    names.filter_map(evaluate).collect()
+}
+
+/// What a setting depends on.
+struct Prerequisite {
+    name: &'static str,
+    /// What is missing. `None` if the setting has an effect.
+    unmet: Option<UnmetPrerequisite>,
+}
+
+/// Why a setting has no effect, and how to give it one.
+#[derive(Debug, Clone, Copy)]
+struct UnmetPrerequisite {
+    reason: &'static str,
+    remedy: &'static str,
+}
+
+const NO_LIMIT: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "there is no `maxmemory`", remedy: "set `maxmemory`" };
+const NOT_LFU: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "the policy does not count how often keys are used",
+    remedy: "use an `…-lfu` policy",
+};
+const NO_SAMPLING: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "the policy does not compare keys",
+    remedy: "use an `…-lru`, `…-lfu` or `…-ttl` policy",
+};
+const EVICTS_NOTHING: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "the policy evicts nothing", remedy: "use a policy other than `noeviction`" };
+const NO_THREADS: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "`io-threads` is 1, and the main thread does everything",
+    remedy: "raise `io-threads`",
+};
+const NO_DEFRAG: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "`activedefrag` is off", remedy: "write `activedefrag = true`" };
+
+/// Whether another rule already reports the unmet prerequisite `name`.
+fn is_reported_elsewhere(deployment: &Deployment, server: &EffectiveConfig<'_>, name: &str) -> bool {
+    let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
+    let refuses_writes = cache && server.has_flag("maxmemory-policy", "noeviction");
+    match name {
+        "maxmemory" => lacks_required_limit(deployment, server),
+        "maxmemory-policy" => refuses_writes,
+        _ => false,
+    }
+}
+
+/// Settings that may depend on another one, besides those of defragmentation.
+const DEPENDENT_SETTINGS: [&str; 6] = [
+    "lfu-log-factor",
+    "lfu-decay-time",
+    "maxmemory-samples",
+    "maxmemory-eviction-tenacity",
+    "maxmemory-clients",
+    "io-threads-do-reads",
+];
+
+/// The `maxmemory-policy`, and whether `maxmemory` is above 0.
+fn eviction(server: &EffectiveConfig<'_>) -> Option<(&'static str, bool)> {
+    Some((server.enum_value("maxmemory-policy")?, server.bytes("maxmemory")? > 0))
+}
+
+fn prerequisite(
+    server: &EffectiveConfig<'_>,
+    setting: &Setting,
+    (policy, has_maxmemory): (&'static str, bool),
+) -> Option<Prerequisite> {
+    let directive = setting.directive?;
+    let requires = |name: &'static str, is_met: bool, unmet: UnmetPrerequisite| {
+        Some(Prerequisite { name, unmet: (!is_met).then_some(unmet) })
+    };
+    match directive.name {
+        "lfu-log-factor" | "lfu-decay-time" => {
+            requires("maxmemory-policy", policy.ends_with("-lfu"), NOT_LFU)
+        }
+        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !has_maxmemory => {
+            requires("maxmemory", false, NO_LIMIT)
+        }
+        "maxmemory-samples" => {
+            let compares = ["-lru", "-lfu", "-ttl"].iter().any(|end| policy.ends_with(end));
+            requires("maxmemory-policy", compares, NO_SAMPLING)
+        }
+        "maxmemory-eviction-tenacity" => requires("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
+        "maxmemory-clients" => {
+            let is_percentage = matches!(server.value("maxmemory-clients"), Some(Value::Percent(_)));
+            requires("maxmemory", has_maxmemory || !is_percentage, NO_LIMIT)
+        }
+        "io-threads-do-reads" if is_effective_in_version(server, setting) => {
+            let reads = server.bool_equals("io-threads-do-reads", true);
+            requires("io-threads", !reads || server.number("io-threads")? > 1, NO_THREADS)
+        }
+        name if name.starts_with("active-defrag-") => {
+            requires("activedefrag", server.bool_equals("activedefrag", true), NO_DEFRAG)
+        }
+        _ => None,
+    }
+}
+
+/// Whether the version uses the directive.
+fn is_effective_in_version(server: &EffectiveConfig<'_>, setting: &Setting) -> bool {
+    let version = server.group.target.versions.last;
+    let facts = setting.directive.and_then(|directive| directive.at(version));
+    facts.is_some_and(|facts| facts.kind != ValueKind::Ignored)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{check_standalone, diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+    const FOUND: [&str; 1] = ["setting-without-effect"];
+
+    fn check_config(version: &str, config: &str) -> Vec<&'static str> {
+        check_standalone("redis", version, &format!("config = {{ {config} }}"))
+    }
+
+    #[test]
+    fn eviction_tuning_needs_a_matching_policy() {
+        let with_policy = |policy: &str, name: &str| {
+            check_config("7.2", &format!("maxmemory = \"1gb\", maxmemory-policy = \"{policy}\", {name} = 8"))
+        };
+        assert_eq!(with_policy("allkeys-lfu", "lfu-log-factor"), NONE);
+        assert_eq!(with_policy("volatile-lru", "lfu-log-factor"), FOUND);
+        assert_eq!(with_policy("volatile-ttl", "maxmemory-samples"), NONE);
+        assert_eq!(with_policy("allkeys-random", "maxmemory-samples"), FOUND);
+        assert_eq!(with_policy("allkeys-random", "maxmemory-eviction-tenacity"), NONE);
+        assert_eq!(with_policy("noeviction", "maxmemory-eviction-tenacity"), FOUND);
+        assert_eq!(check_config("7.2", "maxmemory-samples = 8"), FOUND);
+        assert_eq!(
+            check_config("7.2", "maxmemory-policy = \"allkeys-lru\", maxmemory-samples = 8"),
+            ["unlimited-memory"]
+        );
+    }
+
+    #[test]
+    fn client_thread_and_defrag_tuning_need_their_feature() {
+        assert_eq!(check_config("7.2", "maxmemory-clients = \"5%\""), FOUND);
+        assert_eq!(check_config("7.2", "maxmemory-clients = \"5mb\""), NONE);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = true"), FOUND);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = false"), NONE);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = true, io-threads = 4"), NONE);
+        assert_eq!(check_config("8.0", "io-threads-do-reads = true"), ["ignored-directive"]);
+        assert_eq!(check_config("7.2", "active-defrag-cycle-max = 30"), FOUND);
+        assert_eq!(check_config("7.2", "active-defrag-cycle-max = 30, activedefrag = true"), NONE);
+    }
+
+    #[test]
+    fn a_profile_is_fine_if_one_deployment_uses_it() {
+        let deployment = |name: &str, policy: &str, port: u16| {
+            format!(
+                "[redis.{name}]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n\
+                 profiles = [\"p\"]\nconfig = {{ maxmemory = \"1gb\", maxmemory-policy = \"{policy}\" }}\n"
+            )
+        };
+        let spec = |one: &str, two: &str| {
+            format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[profiles.p.config]\nlfu-decay-time = 5\n{}{}",
+                deployment("one", one, 1),
+                deployment("two", two, 2)
+            )
+        };
+        assert!(diagnose(&spec("allkeys-lfu", "allkeys-lru")).is_empty());
+        assert!(diagnose(&spec("allkeys-lru", "allkeys-lfu")).is_empty());
+        assert_eq!(rule_names(&spec("allkeys-lru", "allkeys-random")), FOUND);
+    }
+}

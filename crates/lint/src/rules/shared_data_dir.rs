@@ -1,0 +1,338 @@
+//! Detects servers on one machine that would overwrite each other's files in a shared data directory.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Span, quoted_list};
+use cachewright_model::{Model, Node, NodeGroup, SettingValue};
+use cachewright_servers::value::Value;
+
+use crate::nodes::filesystem_id;
+use crate::rule;
+
+rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Topology);
+
+/// The directives that decide which files a server writes.
+const FILE_DIRECTIVES: [&str; 8] = [
+    "dir",
+    "dbfilename",
+    "appendonly",
+    "appenddirname",
+    "appendfilename",
+    "cluster-config-file",
+    "aclfile",
+    "cluster-enabled",
+];
+
+/// The only file that a sentinel writes.
+const SENTINEL_FILE: &str = "sentinel.conf";
+
+/// A server and the directory that it writes to.
+struct DataDirClaim<'m> {
+    machine: &'m str,
+    address: &'m str,
+    dir: Cow<'m, str>,
+    servers: NodeGroup<'m>,
+    node: &'m Node,
+}
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut all_servers: Vec<DataDirClaim<'_>> = Vec::new();
+    for servers in NodeGroup::all(model) {
+        if !servers.has_invalid(&FILE_DIRECTIVES) {
+            all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_claim(model, servers, node)));
+        }
+    }
+    // Sorted by node too, so that the first of several is the same on every run.
+    all_servers.sort_by(|a, b| {
+        let owners = || (a.servers.owner(), &a.node.id).cmp(&(b.servers.owner(), &b.node.id));
+        (a.machine, &a.dir).cmp(&(b.machine, &b.dir)).then_with(owners)
+    });
+    // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
+    let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirClaim<'_>, &DataDirClaim<'_>)>> = BTreeMap::new();
+    for same in all_servers.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
+        for (index, other) in same.iter().enumerate() {
+            let clashing = |first: &&DataDirClaim<'_>| claims_conflict(first, other);
+            if let Some(first) = same.iter().take(index).find(clashing) {
+                let owners = [first.servers.owner(), other.servers.owner()];
+                shared.entry(owners).or_default().push((first, other));
+            }
+        }
+    }
+    for pairs in shared.values() {
+        if let Some(((first, other), further_clashes)) = pairs.split_first() {
+            diagnostics.push(if model.has_spec {
+                diagnostic(model, first, other, further_clashes)
+            } else {
+                diagnostic_for_files(first, other)
+            });
+        }
+    }
+}
+
+fn data_dir_claim<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirClaim<'m>> {
+    let dir = normalize_path(text(&servers, node, "dir")?);
+    let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
+    // A relative path depends on where the server starts, and `/data` is each container's own volume.
+    let is_certain = model.has_spec
+        || (model.is_host_known(node)
+            && servers.deployment.is_some()
+            && dir.starts_with('/')
+            && dir != "/data");
+    is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
+}
+
+/// The files that a server writes, as paths relative to its directory.
+fn files(server: &DataDirClaim<'_>) -> Vec<String> {
+    let DataDirClaim { servers, node, dir, .. } = server;
+    if servers.deployment.is_none() {
+        return vec![SENTINEL_FILE.to_owned()];
+    }
+    let name =
+        |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
+    let mut files = vec![name("dbfilename", "dump.rdb")];
+    if servers.config_for(node).bool_equals("appendonly", true) {
+        // Before 7.0, the append-only file is a single file in the data directory (aof.c).
+        let is_multi_part =
+            servers.target.versions.first >= cachewright_servers::catalog::Version::new(7, 0, 0);
+        let file = name("appendfilename", "appendonly.aof");
+        let aof_dir = name("appenddirname", "appendonlydir");
+        files.push(if is_multi_part { format!("{aof_dir}/{file}") } else { file });
+    }
+    if servers.in_cluster() {
+        files.push(name("cluster-config-file", "nodes.conf"));
+    }
+    if let Some(path) = text(servers, node, "aclfile") {
+        let path = normalize_path(path);
+        files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
+    }
+    files.retain(|file| !file.is_empty());
+    files
+}
+
+fn text<'m>(servers: &NodeGroup<'m>, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
+    match &servers.config_for(node).setting(name)?.value {
+        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
+        _ => None,
+    }
+}
+
+/// A path in its shortest form: `/srv//redis/./a/` becomes `/srv/redis/a`.
+pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
+    let absolute = path.starts_with('/');
+    let relative = if absolute { &path[1..] } else { &path };
+    if relative.split('/').all(|part| !matches!(part, "" | ".")) {
+        return path;
+    }
+    let root = if absolute { "/" } else { "" };
+    let parts: Vec<&str> = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
+    Cow::Owned(format!("{root}{}", parts.join("/")))
+}
+
+fn claims_conflict(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
+    // Default directories are only equal if name and port are, which `port-clash` reports. Different loopback
+    // addresses simulate different machines.
+    let uses_default_dir = |server: &DataDirClaim<'_>| dir_span(server) == server.servers.name.span;
+    let ports = |server: &DataDirClaim<'_>| {
+        ["port", "tls-port"]
+            .map(|name| server.servers.config_for(server.node).configured_integer(name).unwrap_or(0))
+    };
+    let is_exempt =
+        uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b));
+    !is_exempt && (is_sentinel_and_server(a, b) || !common_files(a, b).is_empty())
+}
+
+/// The files that both write.
+fn common_files(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> Vec<String> {
+    let (other_files, mut files) = (files(a), files(b));
+    files.retain(|file| other_files.contains(file));
+    files
+}
+
+/// Whether one is a sentinel and the other a data server. They write different files, but start.sh refuses to start
+/// either in a directory that contains the other's files.
+fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
+    a.servers.deployment.is_none() != b.servers.deployment.is_none()
+}
+
+fn dir_span(server: &DataDirClaim<'_>) -> Span {
+    server.servers.config_for(server.node).setting_or_node_span("dir")
+}
+
+/// A warning, because a flag may override `dir`.
+fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
+    let title = format!("`{}` and `{}` share a directory on one machine", first.node.id, other.node.id);
+    let diagnostic = Diagnostic::new(RULE, dir_span(other), title)
+        .related(dir_span(first), "the same directory")
+        .help("give each its own `dir`, and copy its data there")
+        .note(format!("they overwrite each other's `{}`", common_files(first, other).join("`, `")));
+    Diagnostic { level: Level::Warning, ..diagnostic }
+}
+
+fn diagnostic(
+    model: &Model,
+    first: &DataDirClaim<'_>,
+    other: &DataDirClaim<'_>,
+    further_clashes: &[(&DataDirClaim<'_>, &DataDirClaim<'_>)],
+) -> Diagnostic {
+    let (first_group, other_group) = (first.servers, other.servers);
+    let same_group = first_group.owner() == other_group.owner();
+    let host = &model.host(other.node.host).name.value;
+    let files = common_files(first, other);
+    let files: Vec<&str> = files.iter().map(String::as_str).collect();
+    let title = if same_group {
+        format!("two servers of {first_group} share the folder {} of `{host}`", other.dir)
+    } else {
+        format!("{first_group} and {other_group} share the folder {} of `{host}`", other.dir)
+    };
+    let mut diagnostic = Diagnostic::new(RULE, dir_span(other), title).owned_by(other_group.owner());
+    if dir_span(first) != dir_span(other) {
+        diagnostic = diagnostic
+            .label(format!("the folder of {other_group}"))
+            .related(dir_span(first), format!("the folder of {first_group}"));
+    }
+    diagnostic = diagnostic.note(if is_sentinel_and_server(first, other) {
+        "a sentinel and a server in the same folder mistake each other's files for their own, and refuse to start"
+            .to_owned()
+    } else {
+        format!("they overwrite each other's {}", quoted_list(&files))
+    });
+    let first_host = &model.host(first.node.host);
+    if first_host.name.value != *host {
+        let same = format!("`{}` and `{host}` are one machine, {}", first_host.name.value, first.machine);
+        diagnostic = diagnostic.related(first_host.address.span, same);
+    }
+    let mut hosts: Vec<&str> =
+        further_clashes.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
+    hosts.sort_unstable();
+    hosts.dedup();
+    hosts.retain(|other| other != host);
+    if !hosts.is_empty() {
+        diagnostic = diagnostic.note(format!("the same happens on {}", quoted_list(&hosts)));
+    }
+    diagnostic.help(if same_group {
+        let table = match other_group.deployment {
+            Some(_) => other_group.target.engine.to_string(),
+            None => "sentinels".to_owned(),
+        };
+        format!(
+            "write a `data-dir` for each under `[{table}.{}.nodes.{}]`, or leave it out",
+            other_group.name.value, other.node.id
+        )
+    } else {
+        "give each its own `data-dir`, or leave it out".to_owned()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    const NONE: [&str; 0] = [];
+    const SHARED: [&str; 1] = ["shared-data-dir"];
+
+    fn check_on_hosts(hosts: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!("format = 1\nname = \"x\"\n[hosts]\n{hosts}\n{rest}"))
+    }
+
+    fn two_deployments(hosts: &str, one: &str, other: &str) -> Vec<&'static str> {
+        let host_or_default =
+            |name: &str| if hosts.contains(&format!("{name} =")) { name.to_owned() } else { "a".to_owned() };
+        let server = "version = \"7.2\"\ntopology = \"standalone\"";
+        check_on_hosts(
+            hosts,
+            &format!(
+                "[redis.s]\n{server}\nhosts = [\"a\"]\n{one}\n[redis.t]\n{server}\nhosts = [\"{}\"]\nport = 6380\n{other}\n",
+                host_or_default("b")
+            ),
+        )
+    }
+
+    const ONE_HOST: &str = "a = { address = \"127.0.0.1\" }";
+    const DIR: &str = "data-dir = \"/srv\"";
+
+    #[test]
+    fn paths_are_compared_in_their_shortest_form() {
+        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/./\""), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/t\""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, DIR, ""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, "", "data-dir = \"/var/lib/redis/s-6379\""), SHARED);
+    }
+
+    #[test]
+    fn a_sentinel_needs_its_own_directory() {
+        let check_with = |sentinels: &str| {
+            let rest = format!(
+                "[redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
+                 survives = \"nothing\"\ndata-dir = \"/srv/r\"\nsentinel = {{ set = \"m\", quorum = 2 }}\n\
+                 [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinels}"
+            );
+            let hosts = [("a", 1), ("b", 2), ("c", 3)];
+            let hosts = hosts.map(|(name, index)| format!("{name} = {{ address = \"10.0.0.{index}\" }}"));
+            let mut found = check_on_hosts(&hosts.join("\n"), &rest);
+            found.retain(|name| *name == SHARED[0]);
+            found
+        };
+        assert_eq!(check_with("data-dir = \"/srv/r/\""), SHARED);
+        assert_eq!(check_with("data-dir = \"/srv/sentinel\""), NONE);
+        assert_eq!(check_with(""), NONE);
+    }
+
+    #[test]
+    fn machines_are_identified_by_address() {
+        let (same, other) = ("\nb = { address = \"127.0.0.1\" }", "\nb = { address = \"127.0.0.2\" }");
+        assert_eq!(two_deployments(&format!("{ONE_HOST}{same}"), DIR, DIR), SHARED);
+        assert_eq!(
+            two_deployments(&format!("{ONE_HOST}{other}"), DIR, DIR),
+            SHARED,
+            "loopback addresses have one disk"
+        );
+        let hosts = "a = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }";
+        assert!(!two_deployments(hosts, DIR, DIR).contains(&SHARED[0]));
+    }
+
+    #[test]
+    fn files_with_different_names_do_not_clash() {
+        let named = format!("{DIR}\nconfig.dbfilename = \"s.rdb\"");
+        assert_eq!(two_deployments(ONE_HOST, &named, DIR), NONE);
+        let aof = "\nconfig.appendonly = true";
+        assert_eq!(
+            two_deployments(ONE_HOST, &format!("{named}{aof}"), DIR),
+            NONE,
+            "only one has an append-only file"
+        );
+        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}")), SHARED);
+        let elsewhere = "\nconfig.appenddirname = \"t\"";
+        assert_eq!(
+            two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}{elsewhere}")),
+            NONE
+        );
+        let users = "\nusers.app = { passwords = [{ env = \"P\" }], rules = \"~* +get\" }";
+        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{users}"), &format!("{DIR}{users}")), SHARED);
+    }
+
+    #[test]
+    fn nodes_of_one_deployment_need_separate_directories() {
+        let cluster = |rest: &str| {
+            check_on_hosts(
+                ONE_HOST,
+                &format!(
+                    "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\"]\nport = 7000\n\
+                     shards = 3\nreplicas = 0\nsurvives = \"nothing\"\n{rest}"
+                ),
+            )
+        };
+        assert_eq!(cluster(""), NONE);
+        assert_eq!(cluster(DIR), NONE, "each has its own folder in it");
+        let all = ["7000", "7001", "7002"].map(|port| format!("nodes.a-{port}.data-dir = \"/srv/1\"\n"));
+        assert_eq!(cluster(&all.concat()), SHARED, "one finding for three nodes");
+        assert_eq!(cluster(&all[1]), NONE);
+    }
+
+    #[test]
+    fn one_port_twice_is_a_port_clash() {
+        let hosts = format!("{ONE_HOST}\nb = {{ address = \"127.0.0.1\" }}");
+        let rest = "[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\n";
+        assert_eq!(check_on_hosts(&hosts, rest), ["port-clash"]);
+    }
+}

@@ -1,0 +1,156 @@
+//! Detects servers on one machine with the same log file, PID file or Unix socket.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup, SettingValue};
+use cachewright_servers::value::Value;
+
+use super::shared_data_dir::normalize_path;
+use crate::nodes::{filesystem_id, matching_nodes};
+use crate::rule;
+
+rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+
+/// A file that each server needs for itself, although sharing it causes no startup error.
+#[derive(Clone, Copy)]
+struct ExclusiveFile {
+    directive: &'static str,
+    noun: &'static str,
+    effect: &'static str,
+}
+
+const SOCKET: &str = "unixsocket";
+
+const FILES: [ExclusiveFile; 3] = [
+    ExclusiveFile {
+        directive: "logfile",
+        noun: "log",
+        effect: "their lines are mixed, and do not say which server they come from",
+    },
+    ExclusiveFile {
+        directive: "pidfile",
+        noun: "PID file",
+        effect: "it holds the PID of the server that started last, and is deleted when that one stops",
+    },
+    ExclusiveFile {
+        directive: SOCKET,
+        noun: "socket",
+        effect: "the server that starts last takes over the socket: clients of the other one read and write the wrong data",
+    },
+];
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for file in FILES {
+        let mut first_users: BTreeMap<(&str, String), EffectiveConfig<'_>> = BTreeMap::new();
+        let mut reported = BTreeSet::new();
+        let uses =
+            |server: &EffectiveConfig<'_>| model.is_host_known(server.node) && path(server, file).is_some();
+        for server in NodeGroup::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
+            let Some(path) = path(&server, file) else { continue };
+            match first_users.entry((filesystem_id(model, server.node.host), path)) {
+                Entry::Vacant(free) => {
+                    free.insert(server);
+                }
+                Entry::Occupied(taken) => {
+                    if reported.insert(server.setting_or_node_span(file.directive)) {
+                        diagnostics.push(diagnostic(model, file, taken.get(), &server, &taken.key().1));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The absolute path of a server's file. Devices such as `/dev/stdout` may be shared.
+fn path(server: &EffectiveConfig<'_>, file: ExclusiveFile) -> Option<String> {
+    let SettingValue::Value(Value::Text(text)) = &server.setting(file.directive)?.value else { return None };
+    let path = normalize_path(String::from_utf8_lossy(text)).into_owned();
+    (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
+}
+
+fn diagnostic(
+    model: &Model,
+    file: ExclusiveFile,
+    first: &EffectiveConfig<'_>,
+    other: &EffectiveConfig<'_>,
+    path: &str,
+) -> Diagnostic {
+    let ExclusiveFile { directive, noun, effect } = file;
+    let label = |server: &EffectiveConfig<'_>| {
+        if model.has_spec { server.group.to_string() } else { format!("`{}`", server.node.id) }
+    };
+    let (first_group, other_group) = (label(first), label(other));
+    let host = &model.host(other.node.host).name.value;
+    let same_group = model.has_spec && first.group.owner() == other.group.owner();
+    let subject = if same_group {
+        format!("several nodes of {first_group}")
+    } else {
+        format!("{first_group} and {other_group}")
+    };
+    let (span, related) = (other.setting_or_node_span(directive), first.setting_or_node_span(directive));
+    let mut diagnostic =
+        Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
+            .note(effect)
+            .owned_by(other.group.owner());
+    if span != related {
+        diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
+    }
+    if directive == SOCKET && model.has_spec {
+        diagnostic.level = Level::Error;
+    }
+    diagnostic.help(if same_group {
+        format!("give each node its own `{directive}`, under `config` of its table in `nodes`")
+    } else {
+        format!("give each its own `{directive}`")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Level;
+
+    use crate::example::Example;
+    use crate::testing::diagnose;
+
+    /// Checks a cluster with two nodes on each host.
+    fn rules_and_levels(config: &str) -> Vec<(&'static str, Level)> {
+        let hosts = ["a", "b", "c"].map(|host| format!("{host} = {{ address = \"{host}.example\" }}\n"));
+        let spec = format!(
+            "format = 1\nname = \"x\"\n[hosts]\n{}[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
+             hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n{config}\n",
+            hosts.concat()
+        );
+        diagnose(&spec).iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
+    }
+
+    #[test]
+    fn loopback_addresses_share_a_file_system() {
+        let spec = Example::failing(super::RULE).spec.replace("\"cache-a\"]\nport", "\"cache-b\"]\nport");
+        for (other, expected) in [("127.0.0.2", 1), ("::1", 1), ("localhost", 1), ("10.0.0.1", 0)] {
+            let spec =
+                spec.replace("[hosts]\n", &format!("[hosts]\ncache-b = {{ address = \"{other}\" }}\n"));
+            let found = diagnose(&spec);
+            assert_eq!(
+                found.iter().filter(|diagnostic| diagnostic.rule.name == "shared-file").count(),
+                expected,
+                "{other}"
+            );
+        }
+    }
+
+    #[test]
+    fn nodes_on_one_machine_need_separate_files() {
+        let shared = |level| [("shared-file", level)];
+        assert_eq!(rules_and_levels("config.logfile = \"/var/log/redis.log\""), shared(Level::Warning));
+        assert_eq!(rules_and_levels("config.pidfile = \"/run/redis.pid\""), shared(Level::Warning));
+        assert_eq!(rules_and_levels("config.unixsocket = \"/run/redis.sock\""), shared(Level::Error));
+        // Each node has its own data directory.
+        for config in
+            ["config.logfile = \"redis.log\"", "config.logfile = \"/dev/stdout\"", "config.logfile = \"\""]
+        {
+            assert_eq!(rules_and_levels(config), [], "{config}");
+        }
+    }
+}

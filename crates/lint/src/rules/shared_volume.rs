@@ -1,0 +1,30 @@
+//! Detects containers that save to the same directory of a volume.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("shared-volume", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (config, mount) = (server.redis()?, server.data_mount()?);
+    let other = mount.shared_with.filter(|_| !mount.is_read_only)?;
+    // A subdirectory or another file name probably differs between the servers.
+    let has_default = |name| config.setting(name).is_none_or(|setting| config.group.is_default(setting));
+    let has_default_names = ["dbfilename", "appendfilename", "appenddirname"].into_iter().all(has_default);
+    if server.data_dir()? != mount.path || !has_default_names || !config.persists()? {
+        return None;
+    }
+    // Both servers report the same diagnostic, so it is printed once.
+    let (first, last) = (mount.span.min(other), mount.span.max(other));
+    let diagnostic = Diagnostic::new(RULE, last, "several servers keep their data in this volume")
+        .help("give each its own volume, and copy its data there")
+        .note("they overwrite each other's files, and a restart loads the data of whichever saved last");
+    Some(if first == last { diagnostic } else { diagnostic.related(first, "also mounted here") })
+}

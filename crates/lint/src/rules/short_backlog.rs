@@ -1,0 +1,148 @@
+//! Detects a replication backlog that overflows or expires before a broken link is detected, which forces a full
+//! sync.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use cachewright_servers::value::format_size;
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
+
+const BACKLOG_SIZE: &str = "repl-backlog-size";
+const BACKLOG_TTL: &str = "repl-backlog-ttl";
+const TIMEOUT: &str = "repl-timeout";
+const MEGABYTE: i128 = 1 << 20;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+        diagnostics.extend(check_size(deployment));
+        diagnostics.extend(check_ttl(deployment));
+    }
+}
+
+fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
+    let Some(rate) = deployment.write_rate_per_primary() else { return Vec::new() };
+    let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(TIMEOUT)?);
+    let violation_span = |server: &EffectiveConfig<'_>| {
+        let short = server.number(BACKLOG_SIZE)? < needed(server)?;
+        short.then(|| server.span(BACKLOG_SIZE).unwrap_or(rate.span))
+    };
+    let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
+        let server = nodes.first()?;
+        let (size, timeout) = (server.number(BACKLOG_SIZE)?, server.number(TIMEOUT)?);
+        let suggested = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
+        let suggested = format_size(u64::try_from(suggested).ok()?);
+        let title = format!(
+            "the backlog of {} holds {} of writes, but a broken link is only detected after {timeout} seconds",
+            describe_nodes(&nodes),
+            describe_capacity(size, i128::from(rate.value))
+        );
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
+            .help(format!("write `{BACKLOG_SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
+            .note(format!(
+                "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
+                format_size(rate.value),
+                format_size(u64::try_from(size).ok()?)
+            ));
+        if span != rate.span {
+            diagnostic = diagnostic.related(rate.span, "the write rate is set here");
+        }
+        Some(diagnostic.owned_by(&deployment.name))
+    };
+    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
+        .into_iter()
+        .filter_map(diagnostic)
+        .collect()
+}
+
+fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
+    let violation_span = |server: &EffectiveConfig<'_>| {
+        let ttl = server.number(BACKLOG_TTL)?;
+        server.span(BACKLOG_TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
+    };
+    let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
+        let server = nodes.first()?;
+        let (ttl, timeout) = (server.number(BACKLOG_TTL)?, server.number(TIMEOUT)?);
+        let title = format!(
+            "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
+            describe_nodes(&nodes)
+        );
+        Some(
+            Diagnostic::new(RULE, span, title)
+                .suggest(
+                    format!("use at least {timeout} (`{TIMEOUT}`), such as the default"),
+                    BACKLOG_TTL,
+                    3600,
+                )
+                .note("without the backlog, the replica needs a full sync")
+                .owned_by(&deployment.name),
+        )
+    };
+    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
+        .into_iter()
+        .filter_map(diagnostic)
+        .collect()
+}
+
+/// Describes how many seconds of writes a backlog holds.
+fn describe_capacity(size: i128, rate: i128) -> String {
+    match size / rate.max(1) {
+        0 => "less than a second".to_owned(),
+        1 => "a second".to_owned(),
+        seconds => format!("{seconds} seconds"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::{diagnose, rule_names};
+
+    fn spec_with(config: &str) -> String {
+        Example::failing(super::RULE)
+            .spec
+            .replace("appendonly = true", &format!("appendonly = true\n{config}"))
+    }
+
+    #[test]
+    fn the_backlog_must_hold_the_write_rate_times_the_timeout() {
+        let reported = ["short-backlog"];
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"299mb\"")), reported);
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"300mb\"")), [""; 0]);
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
+        assert_eq!(rule_names(&spec_with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
+    }
+
+    #[test]
+    fn the_message_has_the_numbers() {
+        let diagnostic = &diagnose(&Example::failing(super::RULE).spec)[0];
+        assert!(diagnostic.title.contains("holds less than a second of writes"), "{}", diagnostic.title);
+        assert!(diagnostic.help[0].text.contains("\"300mb\""), "{:?}", diagnostic.help);
+    }
+
+    #[test]
+    fn the_backlog_must_last_as_long_as_the_timeout() {
+        let check_with = |ttl: u32| {
+            rule_names(&spec_with(&format!("repl-backlog-size = \"300mb\"\nrepl-backlog-ttl = {ttl}")))
+        };
+        assert_eq!(check_with(59), ["short-backlog"]);
+        assert_eq!(check_with(60), [""; 0]);
+        assert_eq!(check_with(0), [""; 0], "it is never freed");
+    }
+
+    #[test]
+    fn each_shard_gets_its_share_of_the_writes() {
+        let cluster = |rate: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[valkey.s]\nversion = \"8.0\"\n\
+                 topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nreplicas = 1\nsurvives = \"nothing\"\n\
+                 write-rate = \"{rate}\"\n"
+            ))
+        };
+        let reported = |rate| cluster(rate).contains(&"short-backlog");
+        assert!(!reported("512kb"), "10 MB are enough for 170 kB a second");
+        assert!(reported("513kb"));
+    }
+}

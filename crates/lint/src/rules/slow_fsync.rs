@@ -1,0 +1,49 @@
+//! Detects `appendfsync always` on a disk that is declared slow.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::spec::Disk;
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), fsync_always_span) {
+            let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .related(disk.span, "its disk is slow")
+                .suggest_at(
+                    nodes[0].value_span("appendfsync"),
+                    "sync once a second, which loses that much if the machine crashes",
+                    "appendfsync",
+                    "everysec",
+                )
+                .note("the server calls fsync before it responds, and all other clients wait");
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
+        }
+    }
+}
+
+/// The span of `appendfsync always`, if the server has an append-only file.
+pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let always = server.bool_equals("appendonly", true) && server.has_flag("appendfsync", "always");
+    server.span("appendfsync").filter(|_| always)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn only_aof_on_a_slow_disk_is_reported() {
+        let spec = &Example::failing(super::RULE).spec;
+        assert_eq!(rule_names(&spec.replace("disk = \"slow\"", "disk = \"fast\"")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("disk = \"slow\"\n", "")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("appendonly = true", "save = [\"60 1\"]")), [""; 0]);
+    }
+}

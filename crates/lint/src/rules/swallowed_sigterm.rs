@@ -1,0 +1,33 @@
+//! Detects a shell that keeps the stop signal of a container from a server with data to save.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::runtime::Storage;
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("swallowed-sigterm", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    // systemd signals every process of a unit.
+    let command = server.runtime.shell_parent.filter(|_| server.runtime.is_container())?;
+    let config = server.redis().filter(|config| config.persists() == Some(true))?;
+    let is_main_process = server.runtime.is_last_command && server.daemonize_span().is_none();
+    if !is_main_process || server.data_mount()?.storage != Storage::Persistent {
+        return None;
+    }
+    let title =
+        format!("{server} cannot shut down cleanly: the shell that starts it does not pass on SIGTERM");
+    Some(Diagnostic::new(RULE, command, title).help("put `exec` before the command").note(
+        if config.is_rdb_only() {
+            "every stop ends in SIGKILL, which loses the writes since the last snapshot"
+        } else {
+            "every stop waits for the grace period and ends in SIGKILL"
+        },
+    ))
+}

@@ -1,0 +1,64 @@
+//! Runs the examples of every rule. The failing example must trigger only that rule, and the passing example no rule.
+
+use cachewright_diagnostic::{Diagnostics, Rule};
+
+use crate::example::{Example, compile_example};
+use crate::{Check, Compiled};
+
+/// The rules whose example is a spec. `cachewright-scan` runs those about existing servers.
+fn spec_rules() -> impl Iterator<Item = &'static Rule> {
+    Rule::offline().filter(|rule| Example::failing(rule).is_spec())
+}
+
+fn compile(example: &Example) -> Compiled {
+    compile_example(&example.spec, &example.files())
+}
+
+fn reported(example: &Example) -> Vec<(String, String)> {
+    compile(example)
+        .diagnostics
+        .iter()
+        .map(|diagnostic| (diagnostic.rule.name.to_owned(), diagnostic.title.clone()))
+        .collect()
+}
+
+#[test]
+fn every_failing_example_has_its_finding_and_no_other() {
+    let wrong = |rule: &&'static Rule| {
+        let found = reported(&Example::failing(rule));
+        found.len() != 1 || found[0].0 != rule.name
+    };
+    let wrong: Vec<_> =
+        spec_rules().filter(wrong).map(|rule| (rule.name, reported(&Example::failing(rule)))).collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn every_passing_example_has_no_finding() {
+    let found = spec_rules().map(|rule| (rule.name, reported(&Example::passing(rule))));
+    let wrong: Vec<_> = found.filter(|(_, found)| !found.is_empty()).collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn rules_only_report_findings_under_their_own_name() {
+    for example in spec_rules().flat_map(|rule| [Example::failing(rule), Example::passing(rule)]) {
+        let Some(model) = compile(&example).model else { continue };
+        for Check { rule, run } in inventory::iter::<Check> {
+            let mut diagnostics = Diagnostics::default();
+            run(&model, &mut diagnostics);
+            let others: Vec<_> = diagnostics.iter().filter(|diagnostic| diagnostic.rule != *rule).collect();
+            assert!(others.is_empty(), "{}: {others:#?}", rule.name);
+        }
+    }
+}
+
+#[test]
+fn pages_are_well_formed() {
+    for rule in Rule::offline() {
+        let (name, summary) = (rule.name, rule.summary());
+        assert!(rule.page.contains(&format!("\n\n{summary}.\n\n")) && !summary.is_empty(), "{name}");
+        assert!(rule.page.ends_with('\n') && !rule.page.contains("\n\n\n"), "{name}");
+        assert_ne!(Example::failing(rule), Example::passing(rule), "{name}");
+    }
+}

@@ -1,0 +1,155 @@
+//! Detects machines whose servers have more I/O threads than there are CPUs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_model::{HostId, Model, Node, NodeGroup};
+
+use crate::rule;
+
+rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+
+/// A machine with declared CPUs, and its servers with several threads.
+struct MachineThreads<'m> {
+    cpus: Spanned<i64>,
+    host: HostId,
+    servers: Vec<ServerThreads<'m>>,
+}
+
+struct ServerThreads<'m> {
+    deployment: &'m str,
+    io_threads: i128,
+    span: Span,
+}
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let mut reported: BTreeSet<Span> = BTreeSet::new();
+    for machine in machines(model).into_values() {
+        let sum: i128 = machine.servers.iter().map(|server| server.io_threads).sum();
+        let largest = machine.servers.iter().max_by_key(|server| server.io_threads);
+        let Some(largest) = largest.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
+        if reported.insert(largest.span) {
+            diagnostics.push(diagnostic(model, &machine, largest, sum));
+        }
+    }
+}
+
+fn diagnostic(
+    model: &Model,
+    machine: &MachineThreads<'_>,
+    largest: &ServerThreads<'_>,
+    sum: i128,
+) -> Diagnostic {
+    let host = &model.host(machine.host).name.value;
+    let cpus = machine.cpus.value;
+    let unit = if cpus == 1 { "CPU" } else { "CPUs" };
+    let is_only_server = machine.servers.len() == 1;
+    let title = if is_only_server {
+        format!("`{}` has {sum} I/O threads, but `{host}` only has {cpus} {unit}", largest.deployment)
+    } else {
+        format!("the servers of `{host}` have {sum} I/O threads in total, but it only has {cpus} {unit}")
+    };
+    let help = if is_only_server && cpus > 1 {
+        format!("write `io-threads = {}` or less", cpus - 1)
+    } else if is_only_server {
+        "write `io-threads = 1`".to_owned()
+    } else {
+        format!(
+            "lower `io-threads` until the total is {} or less; servers with 1 do not count",
+            (cpus - 1).max(1)
+        )
+    };
+    let mut diagnostic =
+        Diagnostic::new(RULE, largest.span, title).related(machine.cpus.span, "its CPUs").help(help).note(
+            "a thread that waits for a CPU delays all others, so the server is slower than with one thread",
+        );
+    if !is_only_server {
+        let all: Vec<String> = machine
+            .servers
+            .iter()
+            .map(|server| format!("{} of `{}`", server.io_threads, server.deployment))
+            .collect();
+        diagnostic = diagnostic.note(all.join(", "));
+    }
+    let owners: BTreeSet<&str> = machine.servers.iter().map(|server| server.deployment).collect();
+    if owners.len() == 1 { diagnostic.owned_by(largest.deployment) } else { diagnostic }
+}
+
+fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
+    let mut machines: BTreeMap<&str, MachineThreads<'_>> = BTreeMap::new();
+    for (index, host) in model.hosts.iter().enumerate() {
+        let Some(cpus) = host.spec.cpus else { continue };
+        let new = MachineThreads { cpus, host: HostId(index), servers: Vec::new() };
+        let known = machines.get(model.machine_address(HostId(index)));
+        if known.is_none_or(|known| known.cpus.value < cpus.value) {
+            machines.insert(model.machine_address(HostId(index)), new);
+        }
+    }
+    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+        let servers = NodeGroup::from_deployment(deployment);
+        for node in &deployment.nodes {
+            let (Some(machine), Some(number)) =
+                (machines.get_mut(model.machine_address(node.host)), effective_io_threads(&servers, node))
+            else {
+                continue;
+            };
+            let span = servers.config_for(node).setting_or_node_span("io-threads");
+            machine.servers.push(ServerThreads {
+                deployment: &deployment.name.value,
+                io_threads: number,
+                span,
+            });
+        }
+    }
+    machines
+}
+
+/// The I/O threads of a server, if it has more than the main one.
+fn effective_io_threads<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<i128> {
+    let number = servers.config_for(node).configured_integer("io-threads")?;
+    let facts = servers.config_for(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
+    let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));
+    (clamped > 1).then_some(clamped)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{diagnose, rule_names};
+
+    const NONE: [&str; 0] = [];
+    const FOUND: [&str; 1] = ["too-many-io-threads"];
+
+    fn spec(host: &str, target: &str, hosts: &str, threads: u8) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\"{host} }}\n{target}\n\
+             topology = \"standalone\"\nhosts = [{hosts}]\nconfig = {{ io-threads = {threads} }}\n"
+        )
+    }
+
+    const REDIS: &str = "[redis.s]\nversion = \"7.2\"";
+    const VALKEY: &str = "[valkey.s]\nversion = \"8.0\"";
+
+    #[test]
+    fn threads_are_compared_with_declared_cpus() {
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\"", 4)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\"", 5)), FOUND);
+        assert_eq!(rule_names(&spec("", REDIS, "\"a\"", 64)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 2)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 3)), FOUND);
+        assert_eq!(rule_names(&spec(", cpus = 1", REDIS, "\"a\", \"a\"", 1)), NONE);
+    }
+
+    #[test]
+    fn valkey_8_0_starts_sixteen_at_most() {
+        assert!(rule_names(&spec(", cpus = 16", VALKEY, "\"a\"", 64)).iter().all(|name| *name != FOUND[0]));
+        assert!(rule_names(&spec(", cpus = 15", VALKEY, "\"a\"", 64)).iter().any(|name| *name == FOUND[0]));
+    }
+
+    #[test]
+    fn the_help_has_the_right_number() {
+        let diagnostics = diagnose(&spec(", cpus = 4", REDIS, "\"a\"", 8));
+        assert_eq!(diagnostics[0].help, ["write `io-threads = 3` or less".into()]);
+        let diagnostics = diagnose(&spec(", cpus = 1", REDIS, "\"a\"", 8));
+        assert_eq!(diagnostics[0].help, ["write `io-threads = 1`".into()]);
+    }
+}

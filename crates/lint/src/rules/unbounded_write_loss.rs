@@ -1,0 +1,34 @@
+//! Detects a store or queue with automatic failover but no `min-replicas-to-write`: an isolated primary keeps
+//! accepting writes that the failover discards.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup, Topology};
+
+use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
+use crate::rule;
+
+rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+
+const SETTING: &str = "min-replicas-to-write";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+        let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
+        let Some(purpose) = durable_purpose(deployment).filter(|_| fails_over) else { continue };
+        let violation_span = |server: &EffectiveConfig<'_>| {
+            (server.number(SETTING) == Some(0)).then(|| server.span(SETTING).unwrap_or(purpose.span))
+        };
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+            let title = format!(
+                "if {} is cut off from its replicas, it accepts writes that a failover loses",
+                describe_nodes(&nodes)
+            );
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .suggest("limit the loss to `min-replicas-max-lag` seconds of writes", SETTING, 1)
+                    .note("the downside: while all of its replicas are down, a primary refuses writes")
+                    .owned_by(&deployment.name),
+            );
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! Detects disabled checksums on servers that write snapshots, for themselves or for replicas.
+
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::Model;
+
+use crate::rule;
+use crate::threshold::{Condition, Threshold};
+
+rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    Threshold {
+        rule: RULE,
+        setting: "rdbchecksum",
+        fails_if: Condition::Off,
+        title: |servers, _| format!("{servers} cannot detect damaged snapshots: they have no checksum"),
+        help: "use the default",
+        suggested_value: true.into(),
+        note: None,
+    }
+    .check_where(model, diagnostics, |server| {
+        server
+            .group
+            .deployment
+            .is_some_and(|deployment| deployment.has_replicas() || server.persists() == Some(true))
+    });
+}

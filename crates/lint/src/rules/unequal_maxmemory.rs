@@ -1,0 +1,110 @@
+//! Detects a promotable replica with a lower `maxmemory` than its primary.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
+use cachewright_model::failover::can_be_primary;
+use cachewright_model::sizing::footprint::shards;
+use cachewright_model::{Deployment, Model, Node, NodeGroup, Topology};
+use cachewright_servers::value::format_size_rounded;
+
+use crate::rule;
+
+rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let servers = NodeGroup::from_deployment(deployment);
+        let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
+        if servers.has_invalid(&promotion_settings) {
+            continue;
+        }
+        let mut reported: Vec<Span> = Vec::new();
+        for shard in shards(deployment) {
+            for (primary, replica) in smaller_replicas(deployment, &servers, &shard) {
+                let span = servers.config_for(replica).setting_or_node_span("maxmemory");
+                if !reported.contains(&span) {
+                    reported.push(span);
+                    diagnostics.push(diagnostic(deployment, &servers, primary, replica));
+                }
+            }
+        }
+    }
+}
+
+/// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.
+fn smaller_replicas<'m>(
+    deployment: &'m Deployment,
+    servers: &NodeGroup<'m>,
+    shard: &[&'m Node],
+) -> Vec<(&'m Node, &'m Node)> {
+    let limit = |node: &'m Node| {
+        servers.config_for(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
+    };
+    let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
+    let Some(primary_limit) = limit(primary) else { return Vec::new() };
+    let is_smaller = |node: &&&'m Node| limit(node).is_some_and(|bytes| bytes < primary_limit);
+    let is_promotable = |node: &&&'m Node| can_be_primary(deployment, node);
+    replicas.iter().filter(is_smaller).filter(is_promotable).map(|node| (primary, *node)).collect()
+}
+
+fn diagnostic<'m>(
+    deployment: &Deployment,
+    servers: &NodeGroup<'m>,
+    primary: &'m Node,
+    replica: &'m Node,
+) -> Diagnostic {
+    let name = &deployment.name.value;
+    let limit = |node: &'m Node| match servers.config_for(node).bytes("maxmemory") {
+        Some(0) | None => "no limit".to_owned(),
+        Some(bytes) => format_size_rounded(bytes),
+    };
+    let title = format!(
+        "`{}` can become primary of `{name}`, but its `maxmemory` is {} instead of {}",
+        replica.id,
+        limit(replica),
+        limit(primary)
+    );
+    let disable_promotion = match deployment.topology {
+        Topology::Cluster { .. } => Suggestion::set("cluster-replica-no-failover", true),
+        _ => Suggestion::set("replica-priority", 0),
+    };
+    let mut diagnostic =
+        Diagnostic::new(RULE, servers.config_for(replica).setting_or_node_span("maxmemory"), title);
+    let primary_span =
+        servers.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
+    if let Some(primary_span) = primary_span {
+        diagnostic = diagnostic.related(primary_span, format!("the limit of `{}`", primary.id));
+    }
+    diagnostic
+        .help(Help::new(
+            format!("give both the same `maxmemory`, or keep `{}` from being promoted", replica.id),
+            disable_promotion,
+        ))
+        .note("as soon as it is promoted, it evicts keys or refuses writes")
+        .owned_by(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::rule_names;
+
+    const NONE: [&str; 0] = [];
+
+    fn check_pair(primary: &str, replica: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
+             nodes.a.config = {{ {primary} }}\nnodes.b.config = {{ {replica} }}\n"
+        ))
+    }
+
+    #[test]
+    fn nodes_that_can_be_promoted_need_the_same_limit() {
+        let found = ["unequal-maxmemory"];
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"1gb\""), found);
+        assert_eq!(check_pair("", "maxmemory = \"1gb\""), found);
+        assert_eq!(check_pair("maxmemory = \"1gb\"", "maxmemory = \"2gb\""), NONE);
+        assert_eq!(check_pair("maxmemory = \"1gb\"", "maxmemory = \"1024mb\""), NONE);
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"1gb\", replica-priority = 0"), NONE);
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"lots\""), ["invalid-value"]);
+    }
+}

@@ -1,0 +1,28 @@
+//! Detects a password that is the name of a variable, because nothing replaces it with the variable's value.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::runtime::Platform;
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("unexpanded-variable", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (first, others) = server.runtime.unexpanded_passwords.split_first()?;
+    let title =
+        format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
+    let help = match server.runtime.platform {
+        Platform::Kubernetes => "pass it in `args` as `$(NAME)`, and declare the variable under `env`",
+        _ => "pass it as an option, in a command that Compose or a shell expands",
+    };
+    let diagnostic = Diagnostic::new(RULE, *first, title)
+        .help(help)
+        .note("this text is used as the password, and anyone who reads this file knows it");
+    Some(others.iter().fold(diagnostic, |diagnostic, other| diagnostic.related(*other, "also not expanded")))
+}

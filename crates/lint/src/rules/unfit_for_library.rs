@@ -1,0 +1,100 @@
+//! Detects settings under which a user's library loses jobs or fails.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_model::{EffectiveConfig, Library, LibraryData, Model, NodeGroup};
+
+use crate::rule;
+
+rule!("unfit-for-library", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let group = NodeGroup::from_deployment(deployment);
+        let has_jobs = deployment.libraries().any(|library| library.data == LibraryData::Jobs);
+        for library in deployment.libraries() {
+            let found =
+                [eviction(library, group, has_jobs), persistence(library, group), timeout(library, group)];
+            diagnostics
+                .extend(found.into_iter().flatten().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+        }
+    }
+}
+
+fn eviction(library: Spanned<&Library>, group: NodeGroup<'_>, has_jobs: bool) -> Option<Diagnostic> {
+    let report = |title: String, policy: Spanned<&str>| {
+        Diagnostic::new(RULE, policy.span, title).related(library.span, "the library")
+    };
+    match library.data {
+        LibraryData::Jobs => {
+            let policy = group.find_eviction_policy("allkeys").or(group.find_eviction_policy("volatile"))?;
+            let lost = if policy.starts_with("allkeys") { "jobs" } else { "locks and results" };
+            let help = "move any cache to another deployment, and let writes fail when memory is full";
+            let title = format!("`{}` can delete the {lost} of {}", policy.value, library.title);
+            Some(report(title, policy).suggest(help, "maxmemory-policy", "noeviction"))
+        }
+        LibraryData::Cache => {
+            let policy = group.find_eviction_policy("noeviction")?;
+            let diagnostic = report(
+                format!("when memory is full, {} raises an error for each write", library.title),
+                policy,
+            );
+            Some(diagnostic.help(if has_jobs {
+                "move the cache to another deployment, because the jobs here must not be evicted"
+            } else {
+                "if all data here can be computed again, choose an `allkeys-…` policy"
+            }))
+        }
+        LibraryData::None => None,
+    }
+}
+
+fn persistence(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {
+    let is_lost = library.data == LibraryData::Jobs
+        && EffectiveConfig::for_group(group).all(|server| server.persists() == Some(false));
+    (is_lost && !group.nodes.is_empty()).then(|| {
+        Diagnostic::new(
+            RULE,
+            library.span,
+            format!("nothing is saved, so a restart loses the jobs of {}", library.title),
+        )
+        .suggest("turn on the append-only file", "appendonly", true)
+    })
+}
+
+fn timeout(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {
+    EffectiveConfig::for_group(group).find_map(|server| {
+        let seconds =
+            server.number("timeout").filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
+        let title = format!(
+            "{} leaves connections idle for {} s, but they are closed after {seconds} s",
+            library.title, library.idle_seconds
+        );
+        let diagnostic = Diagnostic::new(RULE, server.setting_or_node_span("timeout"), title)
+            .related(library.span, "the library");
+        Some(diagnostic.suggest("keep them open", "timeout", 0))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RULE;
+
+    #[test]
+    fn each_unfit_setting_is_reported() {
+        let titles = |library: &str, config: &str| {
+            let spec = format!(
+                "format = 1\nname = 'x'\nhosts.a.address = '127.0.0.1'\n[redis.main]\nversion = '7.2'\ntopology = 'standalone'\n\
+             hosts = ['a']\nconfig = {{ maxmemory = '1gb', {config} }}\nusers.app = {{ library = '{library}', passwords.env = 'P' }}"
+            );
+            let found =
+                crate::testing::diagnose(&spec).into_iter().filter(|diagnostic| diagnostic.rule == RULE);
+            found.map(|diagnostic| diagnostic.title).collect::<Vec<_>>()
+        };
+        assert_eq!(titles("rq", "maxmemory-policy = 'allkeys-lru', save = [], timeout = 20").len(), 3);
+        assert_eq!(titles("rq", "timeout = 300"), [""; 0]);
+        assert_eq!(
+            titles("django", "save = []"),
+            ["when memory is full, Django's cache raises an error for each write"]
+        );
+    }
+}

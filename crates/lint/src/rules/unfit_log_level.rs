@@ -1,0 +1,59 @@
+//! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+
+const SETTING: &str = "loglevel";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        for (span, nodes) in group_by_span(servers, violation_span) {
+            let silent = nodes.first().is_some_and(|server| server.has_flag(SETTING, "nothing"));
+            let (problem, note) = if silent {
+                ("logs nothing", "it does not even log why it stopped")
+            } else {
+                (
+                    "logs debug messages",
+                    "one line for each client that connects or disconnects, and in a cluster for each packet",
+                )
+            };
+            let diagnostic = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
+                .suggest_at(nodes[0].value_span(SETTING), "use the default", SETTING, "notice")
+                .note(note);
+            diagnostics.push(diagnostic.owned_by(servers.owner()));
+        }
+    }
+}
+
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let is_extreme = server.has_flag(SETTING, "debug") || server.has_flag(SETTING, "nothing");
+    server.span(SETTING).filter(|_| is_extreme)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn verbose_and_warning_are_fine() {
+        let check_with =
+            |level: &str| rule_names(&Example::passing(super::RULE).spec.replace("notice", level));
+        for level in ["verbose", "notice", "warning"] {
+            assert_eq!(check_with(level), [""; 0], "{level}");
+        }
+        assert_eq!(check_with("nothing"), ["unfit-log-level"]);
+    }
+
+    #[test]
+    fn sentinels_log_too() {
+        let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
+                    [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\"]\nconfig.loglevel = \"debug\"\n";
+        assert_eq!(rule_names(spec), ["unused-sentinels", "unfit-log-level"]);
+    }
+}

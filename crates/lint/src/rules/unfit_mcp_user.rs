@@ -1,0 +1,45 @@
+//! Detects an MCP user that is undefined, can do more than read, or has no password in an environment variable.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::spec::SecretRef;
+use cachewright_model::users::AclSelector;
+use cachewright_model::{Deployment, Model, User};
+
+use crate::rule;
+
+rule!("unfit-mcp-user", group: Security, level: Error, enabled: Always, needs: Spec);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let Some(name) = model.mcp.as_ref().and_then(|mcp| mcp.user.as_ref()) else { return };
+    let users: Vec<_> = model
+        .deployments
+        .iter()
+        .filter_map(|deployment| Some((deployment, deployment.user(name)?)))
+        .collect();
+    let diagnostic = |reason: &str| {
+        Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {reason}", name.value)).help(
+            "declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`",
+        )
+    };
+    if users.is_empty() {
+        diagnostics.push(diagnostic("is not a user of any deployment"));
+    }
+    for (deployment, user) in users {
+        let reason = unsuitable_reason(deployment, user);
+        diagnostics.extend(reason.map(|reason| {
+            diagnostic(&reason).related(user.name.span, "declared here").owned_by(&deployment.name)
+        }));
+    }
+}
+
+fn unsuitable_reason(deployment: &Deployment, user: &User) -> Option<String> {
+    if !matches!(user.plain_password(), Some(SecretRef::Env(_))) {
+        return Some("has no password in an environment variable".to_owned());
+    }
+    let is_mutating = |categories: &[&str]| categories.contains(&"write") || categories.contains(&"admin");
+    let mut commands = deployment.permissions(user).all_selectors().flat_map(AclSelector::commands);
+    let version = deployment.target.versions.first;
+    let command =
+        commands.find(|command| command.at(version).is_some_and(|facts| is_mutating(facts.categories)))?;
+    Some(format!("can do more than read: it may run `{}`", command.name))
+}

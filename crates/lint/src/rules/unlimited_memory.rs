@@ -1,0 +1,185 @@
+//! Detects a cache, a queue, an eviction policy or a container limit without `maxmemory`.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_model::runtime::Platform;
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Origin};
+use cachewright_servers::value::format_size_rounded;
+
+use crate::nodes::matching_nodes;
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    if model.runtime.is_some() {
+        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+    }
+    for deployment in &model.deployments {
+        let unlimited = matching_nodes(NodeGroup::from_deployment(deployment), |server| {
+            lacks_required_limit(deployment, server)
+        });
+        diagnostics.extend(diagnostic(deployment, &unlimited));
+    }
+}
+
+/// Whether a server has no limit, although its purpose or policy needs one.
+pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
+    let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
+    server.bytes("maxmemory") == Some(0) && (is_cache_or_queue || eviction_policy(server).is_some())
+}
+
+fn purpose(deployment: &Deployment) -> Option<Purpose> {
+    deployment.spec.purpose.map(|purpose| purpose.value)
+}
+
+/// The policy that evicts keys once there is a limit.
+fn eviction_policy(server: &EffectiveConfig<'_>) -> Option<&'static str> {
+    server.enum_value("maxmemory-policy").filter(|policy| *policy != "noeviction")
+}
+
+fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+    let server = nodes.first()?;
+    let name = &deployment.name.value;
+    let origin = |name: &str| server.setting(name).map(|setting| setting.origin);
+    let policy = eviction_policy(server);
+    let title = match policy {
+        Some(policy) => format!("the policy `{policy}` of `{name}` has no effect: there is no `maxmemory`"),
+        None if purpose(deployment) == Some(Purpose::Queue) => {
+            format!(
+                "the queue `{name}` has no `maxmemory`: if its workers stop, it grows until the machine runs out of memory"
+            )
+        }
+        None => {
+            format!("the cache `{name}` has no `maxmemory` and grows until the machine runs out of memory")
+        }
+    };
+    let zero_span = origin("maxmemory").and_then(Origin::span);
+    let policy_origin = origin("maxmemory-policy").filter(|_| policy.is_some());
+    let purpose = deployment.spec.purpose.map(|purpose| purpose.span);
+    // Do not point into a profile: other deployments may use it and have a limit.
+    let policy_span =
+        policy_origin.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
+    let span = zero_span.or(policy_span).or(purpose).unwrap_or(deployment.name.span);
+    let mut diagnostic = Diagnostic::new(RULE, span, title);
+    if zero_span.is_some() {
+        diagnostic = diagnostic.label("0 means no limit");
+    }
+    if let Some(policy) = policy_origin.and_then(Origin::span).filter(|policy| *policy != span) {
+        diagnostic = diagnostic.related(policy, "the policy");
+    }
+    if nodes.len() < deployment.nodes.len() {
+        let names: Vec<&str> = nodes.iter().map(|server| server.node.id.0.as_str()).collect();
+        diagnostic = diagnostic.note(format!("there is none on {}", quoted_list(&names)));
+    }
+    Some(
+        diagnostic
+            .help("set `maxmemory`, and leave room for the memory that a server needs on top of it")
+            .note("the kernel kills a server that uses up all memory (\"Out of memory: Killed process\")")
+            .owned_by(name),
+    )
+}
+
+fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    // Replicas ignore `maxmemory`.
+    let config =
+        server.redis().filter(|config| config.bytes("maxmemory") == Some(0) && !server.is_replica())?;
+    if super::ignored_variable::may_be_lost(server, "maxmemory") {
+        return None;
+    }
+    let policy = eviction_policy(&config).and(server.written_at("maxmemory-policy"));
+    let Some(limit) = server.runtime.memory_limit else {
+        // An explicit `maxmemory 0` is a decision.
+        return policy
+            .filter(|_| server.is_unset("maxmemory"))
+            .and(diagnostic(config.group.deployment?, &[config]));
+    };
+    let title = format!(
+        "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",
+        format_size_rounded(limit.value)
+    );
+    let label = "without `maxmemory`, nothing is evicted";
+    let diagnostic = match policy {
+        None => Diagnostic::new(RULE, limit.span, title),
+        // Workloads with different limits can share a ConfigMap.
+        Some(policy) if server.runtime.platform == Platform::Kubernetes => {
+            Diagnostic::new(RULE, limit.span, title).related(policy, label)
+        }
+        Some(policy) => Diagnostic::new(RULE, policy, title).label(label).related(limit.span, "its limit"),
+    };
+    let help =
+        if policy.is_some() { "let it evict keys before that" } else { "let it refuse writes before that" };
+    Some(super::memory_overcommitted::suggest_max_memory(diagnostic, help, server, limit.value))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_standalone;
+
+    const NONE: [&str; 0] = [];
+    const FOUND: [&str; 1] = ["unlimited-memory"];
+
+    #[test]
+    fn caches_queues_and_policies_need_a_limit() {
+        assert_eq!(check_standalone("redis", "7.2", ""), NONE);
+        assert_eq!(check_standalone("redis", "7.2", "purpose = \"cache\"\nconfig = { save = [] }\n"), FOUND);
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"store\"\nconfig = { appendonly = true }\n"),
+            NONE
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"queue\"\nconfig = { appendonly = true }\n"),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "purpose = \"queue\"\nconfig = { appendonly = true, maxmemory = \"1gb\" }\n"
+            ),
+            NONE
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "config = { maxmemory-policy = \"volatile-ttl\" }\n"),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "config = { maxmemory-policy = \"noeviction\" }\n"),
+            NONE
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = 0 }\n"
+            ),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = \"1gb\" }\n"
+            ),
+            NONE
+        );
+    }
+
+    #[test]
+    fn unreadable_values_are_reported_once() {
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "purpose = \"cache\"\nconfig = { maxmemory = \"lots\", save = [] }\n"
+            ),
+            ["invalid-value"]
+        );
+        assert_eq!(check_standalone("redis", "7.2", "purpose = \"cache\"\nconfig = 3\n"), ["wrong-type"]);
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"cache\"\nprofiles = [\"p\"]\n"),
+            ["undefined-profile"]
+        );
+    }
+}

@@ -1,0 +1,102 @@
+//! Detects a node without persistence that can become the primary of nodes that persist. If it restarts empty, its
+//! replicas lose their data.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::spec::Purpose;
+use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+
+use crate::nodes::{describe_nodes, group_by_span, replica_sets};
+use crate::rule;
+
+rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in &model.deployments {
+        let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
+        if !cache && deployment.has_replicas() {
+            diagnostics.extend(check_deployment(deployment));
+        }
+    }
+}
+
+fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
+    let any_with_persistence = |wanted| {
+        EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
+            .any(|server| server.persists() == Some(wanted))
+    };
+    if !(any_with_persistence(true) && any_with_persistence(false)) {
+        return Vec::new();
+    }
+    let mut offenders = BTreeSet::new();
+    for group in replica_sets(deployment) {
+        let saved = |server: &EffectiveConfig<'_>| server.persists() == Some(true);
+        if !group.iter().any(saved) {
+            continue;
+        }
+        let candidates = group
+            .iter()
+            .enumerate()
+            .filter(|(index, server)| can_be_primary(deployment, server, *index == 0));
+        let unsaved = candidates.filter(|(_, server)| server.persists() == Some(false));
+        offenders.extend(unsaved.map(|(_, server)| &server.node.id));
+    }
+    let violation_span = |server: &EffectiveConfig<'_>| {
+        let setting_span = server.span("save").or_else(|| server.span("appendonly"));
+        offenders.contains(&server.node.id).then(|| setting_span.unwrap_or(server.node.span))
+    };
+    let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
+    let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
+        let title =
+            format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
+        let alternative = match deployment.topology {
+            Topology::Sentinel { .. } => "; or keep it from being promoted with a `replica-priority` of 0",
+            Topology::Cluster { .. } => "; or keep it from being promoted with `cluster-replica-no-failover`",
+            _ => "",
+        };
+        Diagnostic::new(RULE, span, title)
+            .help(format!("let it save too, with `appendonly` or `save` points{alternative}"))
+            .note("if it restarts empty, its replicas copy that and overwrite what they saved")
+            .owned_by(&deployment.name)
+    };
+    violations.into_iter().map(diagnostic).collect()
+}
+
+/// Whether a node is the initial primary, or can be promoted automatically.
+fn can_be_primary(deployment: &Deployment, server: &EffectiveConfig<'_>, is_initial_primary: bool) -> bool {
+    is_initial_primary
+        || match deployment.topology {
+            Topology::Sentinel { .. } => {
+                server.number("replica-priority").is_some_and(|priority| priority != 0)
+            }
+            Topology::Cluster { .. } => server.bool_equals("cluster-replica-no-failover", false),
+            Topology::Standalone | Topology::Replicated { .. } => false,
+        }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::example::Example;
+    use crate::testing::rule_names;
+
+    #[test]
+    fn replicas_that_stay_replicas_need_not_save() {
+        let replica = |priority| {
+            let spec =
+                Example::passing(super::RULE).spec.replace("nodes.cache-a.config", "nodes.cache-b.config");
+            let config = format!("appendonly = false\nsave = []\nreplica-priority = {priority}");
+            rule_names(&spec.replace("save = []", &config))
+        };
+        assert_eq!(replica(100), ["unsaved-primary"]);
+        assert_eq!(replica(0), [""; 0]);
+    }
+
+    #[test]
+    fn invalid_values_are_reported_once() {
+        assert_eq!(
+            rule_names(&Example::passing(super::RULE).spec.replace("save = []", "appendonly = 3\nsave = []")),
+            ["invalid-value"]
+        );
+    }
+}

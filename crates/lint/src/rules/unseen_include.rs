@@ -1,0 +1,33 @@
+//! Detects `include`, whose settings cachewright cannot check.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use super::relative_path::first_relative_path;
+use crate::nodes::{describe_nodes, group_by_span};
+use crate::rule;
+
+rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+
+const SETTING: &str = "include";
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        // `relative-path` reports relative ones.
+        let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.span(SETTING).filter(|_| first_relative_path(server, SETTING).is_none())
+        };
+        for (span, nodes) in group_by_span(servers, includes) {
+            let title = format!(
+                "cachewright cannot check the settings that `{SETTING}` adds to {}",
+                describe_nodes(&nodes)
+            );
+            diagnostics.push(
+                Diagnostic::new(RULE, span, title)
+                    .help("move the settings into the spec: you can share them with profiles and layers (`extends`)")
+                    .note("a failover or CONFIG REWRITE writes the included values to the server's own file: changes to the included one then have no effect")
+                    .owned_by(servers.owner()),
+            );
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! What Compose and Kubernetes cannot do.
+
+use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_model::spec::{Platform, Survives};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, SettingValue, Topology};
+use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::value::{Value, format_size_rounded};
+
+use super::unsupported;
+
+/// The first version that takes host names for replicas and sentinels, and that can pause writes.
+const OLDEST: Version = Version::new(6, 2, 0);
+/// A longer StatefulSet gets no pods, because a label has its name and a hash.
+const MAX_WORKLOAD_NAME: usize = 52;
+const MAX_DNS_LABEL: usize = 63;
+/// Settings that need a host, and what replaces them.
+const HOST_SETTINGS: [(&str, &str); 11] = [
+    ("bind", "the address of a container changes"),
+    ("listen", "the address of a container changes"),
+    ("daemon", "the server must stay in the foreground"),
+    ("daemonize", "the server must stay in the foreground"),
+    ("logfile", "the platform collects the standard output"),
+    ("pidfile", "the platform tracks the process"),
+    ("supervised", "the container has a probe instead"),
+    ("syslog-enabled", "the platform collects the standard output"),
+    ("unix-socket", "clients connect over the network"),
+    ("unixsocket", "clients connect over the network"),
+    ("user", "declare ACL users under `users`; the container runs as the user of the image"),
+];
+/// What templates/container.sh cannot do without.
+const SCRIPT_COMMANDS: [&str; 3] = ["client", "cluster", "info"];
+
+pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
+    let mut found = Vec::new();
+    for node in AnyNode::all(model).filter(|node| node.platform().has_containers()) {
+        let mut own = settings(&node);
+        if node.id().0.ends_with("-0") {
+            own.extend(version(&node));
+            if node.platform() == Platform::Kubernetes {
+                own.extend(names(&node).into_iter().chain(volume(&node)).chain(memcached_nodes(&node)));
+                found.extend(model.namespace.as_ref().and_then(namespace));
+            }
+        }
+        found.extend(own.into_iter().map(|diagnostic| diagnostic.owned_by(node.owner())));
+    }
+    for deployment in &model.deployments {
+        let own = sentinels(model, deployment)
+            .into_iter()
+            .chain(survives(deployment))
+            .chain(login(deployment))
+            .chain(restart(deployment))
+            .chain(ports(deployment));
+        found.extend(own.map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+    }
+    found
+}
+
+fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
+    let (platform, mut found) = (node.platform().title(), Vec::new());
+    let setting = |name| node.setting(name).or_else(|| node.node().overrides.get(name));
+    for (name, reason) in HOST_SETTINGS {
+        let setting = setting(name)
+            .filter(|setting| node.config().is_none_or(|config| !config.group.is_default(setting)));
+        found.extend(setting.and_then(|setting| setting.origin.span()).map(|span| {
+            unsupported(span, format!("`{name}` does not work on {platform}"), format!("remove it: {reason}"))
+        }));
+    }
+    if let Some((SettingValue::Values(renames), Some(span))) =
+        setting("rename-command").map(|setting| (&setting.value, setting.origin.span()))
+    {
+        let is_renamed = |command: &&str| {
+            renames.iter().any(|rename| matches!(rename, Value::Args(args) if args.first().is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))))
+        };
+        found.extend(SCRIPT_COMMANDS.into_iter().find(is_renamed).map(|command| {
+            let title = format!("the scripts on {platform} need the command `{}`", command.to_uppercase());
+            unsupported(span, title, "keep its name, and take it away from the users of the application")
+        }));
+    }
+    found
+}
+
+fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let target = node.target();
+    let span = node.config()?.group.version_span;
+    (target.engine == Engine::Redis && target.versions.first < OLDEST).then(|| {
+        let title = format!(
+            "Redis {} cannot follow the changing addresses on {}",
+            target.versions,
+            node.platform().title()
+        );
+        unsupported(span, title, "raise `version` to 6.2 or later")
+    })
+}
+
+/// A label as RFC 1035 defines it.
+fn is_dns_label(name: &str, max_length: usize) -> bool {
+    name.len() <= max_length
+        && name.starts_with(|c: char| c.is_ascii_lowercase())
+        && !name.ends_with('-')
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+}
+
+fn names(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let is_valid =
+        is_dns_label(&node.group_dir(), MAX_DNS_LABEL) && is_dns_label(node.workload(), MAX_WORKLOAD_NAME);
+    (!is_valid).then(|| {
+        let help = format!(
+            "use up to {MAX_WORKLOAD_NAME} lowercase letters, digits and `-`, and begin with a letter"
+        );
+        unsupported(
+            node.group_name().span,
+            format!("`{}` cannot be the name of a StatefulSet", node.workload()),
+            help,
+        )
+    })
+}
+
+fn namespace(name: &Spanned<String>) -> Option<Diagnostic> {
+    (!is_dns_label(name, MAX_DNS_LABEL)).then(|| {
+        let title = format!("`{}` cannot be a Kubernetes namespace", name.value.escape_debug());
+        unsupported(name.span, title, "set `namespace` to lowercase letters, digits and `-`")
+    })
+}
+
+/// A save, a rewrite or a full sync writes the new file before it removes the old one.
+fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let AnyNode::Server(deployment, server) = node else { return None };
+    let config = EffectiveConfig::for_server(deployment, server);
+    let (size, needed) = (node.volume_size()?, config.bytes("maxmemory")?.saturating_mul(2));
+    let declared = node.container().and_then(|container| container.volume_size);
+    (size < needed && (config.persists()? || deployment.has_replicas())).then(|| {
+        let span = declared.map_or_else(|| config.setting_or_node_span("maxmemory"), |size| size.span);
+        let title = format!(
+            "a volume of {} cannot hold two copies of the data of `{}`",
+            format_size_rounded(size),
+            deployment.name.value
+        );
+        unsupported(
+            span,
+            title,
+            format!("write `container.volume-size = \"{}gb\"` or more", needed.div_ceil(1 << 30)),
+        )
+    })
+}
+
+fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let AnyNode::Memcached(deployment, _) = node else { return None };
+    let entry = deployment.spec.nodes.entries().next()?;
+    Some(unsupported(
+        entry.name.span,
+        "all memcached pods of a StatefulSet have the same options",
+        "declare another deployment for this server",
+    ))
+}
+
+fn sentinels(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+    let (own, other) = (deployment.platform(), model.sentinels_of(deployment)?.platform());
+    (own != other && !own.is_managed() && !other.is_managed()).then(|| {
+        let title = format!(
+            "`{}` runs on {}, but its sentinels on {}",
+            deployment.name.value,
+            own.title(),
+            other.title()
+        );
+        unsupported(monitor.sentinel_set.span, title, "give both the same `platform`")
+    })
+}
+
+fn survives(deployment: &Deployment) -> Option<Diagnostic> {
+    let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
+    (deployment.platform() == Platform::Compose).then(|| {
+        unsupported(
+            survives.span,
+            "Compose runs all containers on one machine",
+            "write `survives = \"nothing\"`",
+        )
+    })
+}
+
+/// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.
+fn restart(deployment: &Deployment) -> Option<Diagnostic> {
+    let config = EffectiveConfig::for_server(deployment, deployment.nodes.first()?);
+    let is_stuck = deployment.platform().has_containers()
+        && matches!(deployment.topology, Topology::Replicated { .. })
+        && deployment.has_replicas()
+        && !deployment.is_cache()
+        && !config.persists()?;
+    is_stuck.then(|| {
+        unsupported(
+            config.setting_or_node_span("save"),
+            format!(
+                "the primary of `{}` saves nothing, so its container cannot restart with data",
+                deployment.name.value
+            ),
+            "let it save, use `topology = \"sentinel\"`, or declare `purpose = \"cache\"` to start empty",
+        )
+    })
+}
+
+fn ports(deployment: &Deployment) -> Option<Diagnostic> {
+    let first = deployment.nodes.first().filter(|_| deployment.platform() == Platform::Kubernetes)?;
+    let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
+    let span = EffectiveConfig::for_server(deployment, other).setting_or_node_span("port");
+    Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
+}
+
+fn login(deployment: &Deployment) -> Option<Diagnostic> {
+    let span = deployment
+        .spec
+        .platform
+        .filter(|platform| platform.has_containers())
+        .and(Some(deployment.name.span))?;
+    (deployment.container_login().is_none() && deployment.users.iter().all(|user| user.rules_valid)).then(
+        || {
+            let title = format!("the probes of `{}` have no user that may run `INFO`", deployment.name.value);
+            unsupported(
+                span,
+                title,
+                "add `observer = { user = \"observer\", password = { env = \"OBSERVER_PASSWORD\" } }`",
+            )
+        },
+    )
+}

@@ -1,0 +1,22 @@
+//! Detects the software watchdog, a debugging aid, in the permanent configuration.
+
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::Model;
+
+use crate::rule;
+use crate::threshold::{Condition, Threshold};
+
+rule!("watchdog-left-on", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    Threshold {
+        rule: RULE,
+        setting: "watchdog-period",
+        fails_if: Condition::Above(0),
+        title: |servers, _| format!("the software watchdog of {servers} is always on"),
+        help: "turn it on with CONFIG SET only while you debug, and keep the default here",
+        suggested_value: 0.into(),
+        note: Some("it interrupts the server with signals, and is only meant for debugging"),
+    }
+    .check(model, diagnostics);
+}

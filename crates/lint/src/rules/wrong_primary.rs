@@ -1,0 +1,105 @@
+//! Detects a `replicaof` or `sentinel monitor` address at which there is no primary.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Spanned};
+use cachewright_model::Model;
+use cachewright_model::peers::{Address, Network, Peer, Peers};
+
+use crate::rule;
+
+rule!("wrong-primary", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    let peers = &model.peers;
+    for client in peers.iter().filter(|peer| !peer.is_managed()) {
+        for address in client.replicaof().iter().chain(client.monitored.values()) {
+            diagnostics.extend(match peers.resolve(client, address) {
+                _ if address.is_loopback() && client.has_own_network() => {
+                    check_loopback(peers, client, address)
+                }
+                Some((_, server)) => check_role(client, server, address)
+                    .or_else(|| check_cycle(peers, client, server, address)),
+                None => check_port(peers, client, address),
+            });
+        }
+    }
+}
+
+fn check_loopback(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+    peers.on_host(client, address).all(|(_, other)| std::ptr::eq(other, client)).then(|| {
+        let title = format!("`{}` looks for its primary in its own container", client.name.value);
+        Diagnostic::new(RULE, address.span, title)
+            .help("use the name of the primary's service")
+            .note("each container has its own loopback address")
+    })
+}
+
+fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+    let name = &client.name.value;
+    if std::ptr::eq(client, server) {
+        // A Service may also select a primary that is not among the inputs, and a file may get its port from a flag.
+        let is_certain =
+            matches!(client.network(), Network::Container(_)) && client.addresses.contains(&address.host);
+        return is_certain.then(|| {
+            Diagnostic::new(RULE, address.span, format!("`{name}` is a replica of itself"))
+                .help("set `replicaof` only for the replicas")
+                .note("it never syncs, and refuses writes")
+        });
+    }
+    let upstream = server.replicaof().filter(|upstream| {
+        client.sentinel.is_some() && server.copies == 1 && upstream.value != address.value
+    })?;
+    let title = format!("`{name}` monitors `{}`, which is a replica", server.name.value);
+    let diagnostic = Diagnostic::new(RULE, address.span, title)
+        .related(upstream.span, "its primary")
+        .help("monitor the primary: sentinels find the replicas through it")
+        .note("a sentinel considers a primary down if it keeps reporting that it is a replica");
+    Some(Diagnostic { level: Level::Warning, ..diagnostic })
+}
+
+/// Reported for the first of the two servers.
+fn check_cycle(
+    peers: &Peers,
+    client: &Peer,
+    server: &Peer,
+    address: &Spanned<Address>,
+) -> Option<Diagnostic> {
+    let upstream = server.replicaof().filter(|_| client.name.span < server.name.span)?;
+    std::ptr::eq(peers.resolve(server, &upstream)?.1, client).then(|| {
+        let title = format!("`{}` and `{}` are replicas of each other", client.name.value, server.name.value);
+        let diagnostic = Diagnostic::new(RULE, address.span, title)
+            .related(upstream.span, "this points back")
+            .help("remove `replicaof` from the one that has the data")
+            .note("neither syncs, and both refuse writes");
+        Diagnostic { level: Level::Warning, ..diagnostic }
+    })
+}
+
+fn check_port(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+    let on_host: Vec<_> =
+        peers.on_host(client, address).filter(|(_, other)| !std::ptr::eq(*other, client)).collect();
+    let [(_, server)] = on_host.as_slice() else { return None };
+    let is_container_address = server.addresses.contains(&address.host);
+    if server.runtime.is_some() && !is_container_address {
+        // A published port may forward to it.
+        return None;
+    }
+    let config = server.config();
+    let (setting, port) = ["port", "tls-port"]
+        .into_iter()
+        .find_map(|name| Some((name, config.number(name).filter(|port| *port != 0)?)))?;
+    if port == i128::from(address.port) || server.replicaof().is_some() {
+        return None;
+    }
+    let title = format!(
+        "`{}` connects to port {} of `{}`, which listens on {port}",
+        client.name.value, address.port, server.name.value
+    );
+    let mut diagnostic = Diagnostic::new(RULE, address.span, title)
+        .related(config.setting_or_node_span(setting), "its port")
+        .help(format!("use port {port}"));
+    // Elsewhere, a Service, a proxy or another server may be on that port.
+    if !(server.has_own_network() && matches!(server.network(), Network::Container(_))) {
+        diagnostic.level = Level::Warning;
+    }
+    Some(diagnostic)
+}

@@ -1,0 +1,48 @@
+//! Detects a container whose published ports all miss the server.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
+use cachewright_model::runtime::PortScope;
+
+use crate::rule;
+use crate::runtime::HostedServer;
+
+rule!("wrong-target-port", group: Topology, level: Warning, enabled: ByDefault, needs: Runtime);
+
+/// Redis Insight, which some images run beside the server.
+const INSIGHT_PORT: u16 = 8001;
+/// The default distance from a cluster node's port to its bus port.
+const BUS_PORT_OFFSET: u16 = 10_000;
+
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+}
+
+fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+    let (runtime, listeners) = (server.runtime, server.listeners()?);
+    // An unused file probably has the intended port.
+    if !runtime.is_alone_on_network()
+        || server.published_port().is_some()
+        || !runtime.unused_config_files.is_empty()
+    {
+        return None;
+    }
+    let in_cluster = server.redis().is_some_and(|config| !config.bool_equals("cluster-enabled", false));
+    let is_bus = |port: u16| in_cluster && listeners.contains(port.saturating_sub(BUS_PORT_OFFSET));
+    let port = runtime
+        .ports
+        .iter()
+        .find(|port| !port.is_udp && port.target != INSIGHT_PORT && !is_bus(port.target))?;
+    let title = format!(
+        "connections are forwarded to port {} of {server}, but it listens on {listeners}",
+        port.target
+    );
+    let help = match listeners.plain.or(listeners.tls) {
+        Some(own) if port.scope >= PortScope::AllInterfaces && server.requires_login() != Some(true) => {
+            format!("remove the port, or set a password and then forward it to {own}")
+        }
+        Some(own) => format!("forward them to port {own} of the container"),
+        None => "remove the port".to_owned(),
+    };
+    Some(Diagnostic::new(RULE, port.span, title).help(help))
+}

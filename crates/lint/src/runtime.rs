@@ -1,0 +1,201 @@
+//! Helpers for rules that compare an existing server with its container or unit.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::runtime::{Mount, PortScope, PublishedPort, Runtime};
+use cachewright_model::{EffectiveConfig, Model};
+use cachewright_servers::value::Value;
+
+use super::access::{
+    Authentication, Reachability, authentication, has_invalid_auth_settings, is_non_empty, node_reachability,
+};
+use super::memcached::MemcachedServer;
+
+const SENTINEL_PORT: u16 = 26379;
+
+/// The one server of a model that has a runtime. It is displayed as its name in backticks.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct HostedServer<'m> {
+    pub(super) model: &'m Model,
+    pub(super) runtime: &'m Runtime,
+    pub(super) program: Program<'m>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Program<'m> {
+    /// Redis or Valkey.
+    Redis(EffectiveConfig<'m>),
+    Sentinel(EffectiveConfig<'m>),
+    Memcached(MemcachedServer<'m>),
+}
+
+/// The TCP ports on which a server accepts clients.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Listeners {
+    pub(super) plain: Option<u16>,
+    pub(super) tls: Option<u16>,
+}
+
+impl Listeners {
+    pub(super) fn contains(self, port: u16) -> bool {
+        [self.plain, self.tls].contains(&Some(port))
+    }
+}
+
+/// Completes "it listens on …".
+impl fmt::Display for Listeners {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.plain, self.tls) {
+            (Some(plain), Some(tls)) => write!(f, "{plain}, and with TLS on {tls}"),
+            (Some(plain), None) => write!(f, "{plain}"),
+            (None, Some(tls)) => write!(f, "{tls} with TLS"),
+            (None, None) => f.write_str("no TCP port"),
+        }
+    }
+}
+
+impl<'m> HostedServer<'m> {
+    pub(super) fn new(model: &'m Model) -> Option<Self> {
+        let runtime = model.runtime.as_ref()?;
+        // The deployments of a sentinel's model are those that it monitors.
+        let program = match (model.sentinels.first(), model.deployments.first()) {
+            (Some(set), _) => Program::Sentinel(EffectiveConfig::for_sentinel(set, set.nodes.first()?)),
+            (_, Some(own)) => Program::Redis(EffectiveConfig::for_server(own, own.nodes.first()?)),
+            _ => Program::Memcached(MemcachedServer::all(model).next()?),
+        };
+        Some(HostedServer { model, runtime, program })
+    }
+
+    /// `None` for memcached.
+    pub(super) fn config(&self) -> Option<EffectiveConfig<'m>> {
+        match self.program {
+            Program::Redis(config) | Program::Sentinel(config) => Some(config),
+            Program::Memcached(_) => None,
+        }
+    }
+
+    /// `None` for memcached and sentinels.
+    pub(super) fn redis(&self) -> Option<EffectiveConfig<'m>> {
+        self.config().filter(|config| config.group.deployment.is_some())
+    }
+
+    /// Where the user, and not the image, sets a directive or memcached option.
+    pub(super) fn written_at(&self, name: &str) -> Option<Span> {
+        let span = match self.program {
+            Program::Redis(config) | Program::Sentinel(config) => config.span(name),
+            Program::Memcached(memcached) => memcached.option(name)?.origin.span(),
+        };
+        span.filter(|span| !self.runtime.image_directives.contains(span))
+    }
+
+    /// Whether a directive certainly has no line.
+    pub(super) fn is_unset(&self, name: &str) -> bool {
+        self.config()
+            .is_some_and(|config| config.setting(name).is_none() && !config.group.has_invalid(&[name]))
+    }
+
+    /// `None` if they are unknown.
+    pub(super) fn listeners(&self) -> Option<Listeners> {
+        let enabled = |port: i128| u16::try_from(port).ok().filter(|port| *port != 0);
+        let (plain, config) = match self.program {
+            Program::Memcached(memcached) => {
+                return Some(Listeners { plain: Some(memcached.only_tcp_port()?), tls: None });
+            }
+            Program::Sentinel(config) if self.is_unset("port") => (Some(SENTINEL_PORT), config),
+            Program::Redis(config) | Program::Sentinel(config) => (enabled(config.number("port")?), config),
+        };
+        Some(Listeners { plain, tls: enabled(config.number("tls-port")?) })
+    }
+
+    /// The `bind` or `listen` setting, if it only has loopback addresses.
+    pub(super) fn loopback_bind(&self) -> Option<Span> {
+        let (reach, span) = match self.program {
+            Program::Redis(config) | Program::Sentinel(config) => {
+                config.value("bind")?;
+                (
+                    node_reachability(self.model, config.group.shared_settings, config.node),
+                    config.span("bind"),
+                )
+            }
+            Program::Memcached(memcached) => (memcached.reachability(self.model), self.written_at("listen")),
+        };
+        span.filter(|_| reach == Some(Reachability::Host))
+    }
+
+    /// The most widely reachable of the ports that are forwarded to the server.
+    pub(super) fn published_port(&self) -> Option<&'m PublishedPort> {
+        let listeners = self.listeners()?;
+        let forwarded =
+            self.runtime.ports.iter().filter(|port| !port.is_udp && listeners.contains(port.target));
+        forwarded.rev().max_by_key(|port| port.scope)
+    }
+
+    /// A published port that is not limited to a network of the user's choice.
+    pub(super) fn public_port(&self) -> Option<&'m PublishedPort> {
+        self.published_port().filter(|port| port.scope >= PortScope::AllInterfaces)
+    }
+
+    /// `None` if it is unknown.
+    pub(super) fn requires_login(&self) -> Option<bool> {
+        match self.program {
+            Program::Memcached(memcached) => Some(memcached.requires_authentication()),
+            Program::Redis(config) => {
+                let deployment = config.group.deployment.filter(|own| !has_invalid_auth_settings(own))?;
+                let login = authentication(deployment, config.node);
+                (login != Authentication::Unknown).then_some(login != Authentication::NotRequired)
+            }
+            Program::Sentinel(config) => {
+                let is_known =
+                    !self.runtime.declares_default_user && !config.group.has_invalid(&["requirepass"]);
+                is_known.then(|| config.setting("requirepass").is_some_and(is_non_empty))
+            }
+        }
+    }
+
+    pub(super) fn is_replica(&self) -> bool {
+        matches!(self.redis().and_then(|config| config.value("replicaof")), Some(Value::ReplicaOf(Some(_))))
+    }
+
+    /// The setting that makes it fork into the background.
+    pub(super) fn daemonize_span(&self) -> Option<Span> {
+        match self.config() {
+            Some(config) => config.span("daemonize").filter(|_| config.bool_equals("daemonize", true)),
+            None => self.written_at("daemon"),
+        }
+    }
+
+    /// `maxmemory` or memcached's `-m` in bytes, if the user sets it.
+    pub(super) fn max_memory(&self) -> Option<Spanned<u64>> {
+        if let Program::Memcached(memcached) = self.program {
+            let (megabytes, span) = memcached.explicit_number("memory-limit")?;
+            return Some(Spanned::new(u64::try_from(megabytes).ok()?.checked_mul(1 << 20)?, span));
+        }
+        let bytes = self.redis()?.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+        Some(Spanned::new(bytes, self.written_at("maxmemory")?))
+    }
+
+    /// The absolute path of `dir`. `None` if it, or what is mounted there, is unknown.
+    pub(super) fn data_dir(&self) -> Option<PathBuf> {
+        let config = self.redis().filter(|_| self.runtime.has_known_mounts())?;
+        let dir = if self.is_unset("dir") { "." } else { config.text("dir")? };
+        let path: PathBuf =
+            self.runtime.working_dir.clone().unwrap_or_default().join(dir).components().collect();
+        (path.has_root() && !dir.contains("..")).then_some(path)
+    }
+
+    pub(super) fn data_mount(&self) -> Option<&'m Mount> {
+        self.runtime.mount_containing(&self.data_dir()?)
+    }
+}
+
+impl fmt::Display for HostedServer<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = match self.program {
+            Program::Redis(config) | Program::Sentinel(config) => config.group.name.as_str(),
+            Program::Memcached(memcached) => memcached.deployment_name(),
+        };
+        write!(f, "`{name}`")
+    }
+}

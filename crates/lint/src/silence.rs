@@ -1,0 +1,83 @@
+//! Silences findings with comments: `# cachewright: ignore[RULE, …]`.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Diagnostic, Owner, Rule, Sources, Span, builtin, closest_match};
+
+use super::Compiled;
+
+/// How far above a line its comment may start. It bounds the time for each finding.
+const MAX_COMMENT_LINES: usize = 10;
+const MAX_UNKNOWN_RULES: usize = 20;
+
+/// Moves the matching findings to [`Compiled::silenced`].
+pub fn silence(compiled: &mut Compiled, is_silenced: impl Fn(&Diagnostic, &Sources) -> bool) {
+    for diagnostic in std::mem::take(&mut compiled.diagnostics) {
+        if is_silenced(&diagnostic, &compiled.sources) {
+            compiled.silenced.push(diagnostic);
+        } else {
+            compiled.diagnostics.push(diagnostic);
+        }
+    }
+}
+
+/// Only lints can be silenced in a spec, because one with other errors cannot be rendered.
+pub(crate) fn silence_in_spec(compiled: &mut Compiled) {
+    let mut declarations = BTreeMap::new();
+    if let Some(model) = &compiled.model {
+        let names =
+            model.deployments.iter().map(|set| &set.name).chain(model.memcached.iter().map(|set| &set.name));
+        declarations.extend(names.map(|name| (Owner::Deployment(name.value.clone()), name.span)));
+        declarations.extend(
+            model.sentinels.iter().map(|set| (Owner::Sentinels(set.name.value.clone()), set.name.span)),
+        );
+    }
+    silence(compiled, |diagnostic, sources| {
+        let declaration = diagnostic.owner.as_ref().and_then(|owner| declarations.get(owner)).copied();
+        diagnostic.rule.is_lint()
+            && has_ignore_comment(diagnostic.rule, diagnostic.span().into_iter().chain(declaration), sources)
+    });
+}
+
+/// Whether the line of one of these spans, or the comment directly above it, ignores the rule.
+pub fn has_ignore_comment(rule: &Rule, spans: impl IntoIterator<Item = Span>, sources: &Sources) -> bool {
+    spans.into_iter().map(|span| sources.resolve(span)).any(|span| {
+        let source = sources.get(span.source);
+        let number = source.line_column(span.start).line;
+        let line = |number: usize| &source.text[source.line_range(number)];
+        let above = (1..number).rev().map(line).take_while(|line| line.trim_start().starts_with('#'));
+        let lines = above.take(MAX_COMMENT_LINES).chain([line(number)]);
+        lines.filter_map(ignored_rules).flatten().any(|name| name == rule.name)
+    })
+}
+
+/// Reports the names in ignore comments that are not rules.
+pub fn report_unknown_rules(compiled: &mut Compiled) {
+    let mut unknown = Vec::new();
+    for (id, source) in compiled.sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
+        if source.text.contains("cachewright:") {
+            let text = compiled.sources.mapped(Sources::span(id, 0..source.text.len()));
+            let names = text.lines().filter_map(ignored_rules).flatten();
+            let names = names.filter(|name| Rule::from_name(name).is_none());
+            unknown.extend(names.take(MAX_UNKNOWN_RULES).map(|name| text.slice_ref(name)));
+        }
+    }
+    for name in unknown {
+        let help = match closest_match(&name, Rule::offline().map(|rule| rule.name)) {
+            Some(similar) => format!("did you mean `{similar}`?"),
+            None => "`cachewright explain` lists the rules".to_owned(),
+        };
+        let title = format!("there is no rule `{}`", name.as_str());
+        compiled.diagnostics.push(Diagnostic::new(builtin::INVALID_LINT, name.span(), title).help(help));
+        // The code before the comment may have another program's password.
+        if !compiled.sources.line(name.span()).trim_start().starts_with('#') {
+            compiled.sources.secret_spans.push(compiled.sources.line_span(name.span()));
+        }
+    }
+}
+
+fn ignored_rules(line: &str) -> Option<impl Iterator<Item = &str>> {
+    let (before, directive) = line.rsplit_once("cachewright:")?;
+    let (names, _reason) = directive.trim_start().strip_prefix("ignore[")?.split_once(']')?;
+    before.trim_end().ends_with('#').then(|| names.split(',').map(str::trim).filter(|name| !name.is_empty()))
+}

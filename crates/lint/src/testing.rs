@@ -1,0 +1,36 @@
+//! Helpers for unit tests: small specs, and what the compiler reports for them.
+
+use cachewright_diagnostic::Diagnostic;
+
+use crate::example::compile_example;
+
+/// Compiles a spec, and returns its diagnostics in source order.
+pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
+    compile_example(spec, &[]).diagnostics.into_iter().collect()
+}
+
+/// The names of the rules that a spec violates, in source order.
+pub(crate) fn rule_names(spec: &str) -> Vec<&'static str> {
+    diagnose(spec).iter().map(|diagnostic| diagnostic.rule.name).collect()
+}
+
+/// A spec with the standalone deployment `s` on loopback. `rest` continues the deployment's table.
+pub(crate) fn standalone_spec(engine: &str, version: &str, rest: &str) -> String {
+    format!(
+        "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{engine}.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}\n"
+    )
+}
+
+/// The rules that a [`standalone_spec`] violates.
+pub(crate) fn check_standalone(engine: &str, version: &str, rest: &str) -> Vec<&'static str> {
+    rule_names(&standalone_spec(engine, version, rest))
+}
+
+/// The rules that one memcached server with these `config` lines violates. Its host has four CPUs.
+pub(crate) fn check_memcached(version: &str, config: &str) -> Vec<&'static str> {
+    rule_names(&format!(
+        "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n\
+         [memcached.m]\nversion = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
+    ))
+}

@@ -1,0 +1,68 @@
+//! The common form of rules that compare one setting with a fixed value.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
+use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+
+use super::nodes::{describe_nodes, group_by_span};
+
+pub(super) struct Threshold {
+    pub(super) rule: &'static Rule,
+    pub(super) setting: &'static str,
+    pub(super) fails_if: Condition,
+    /// Builds the diagnostic's title from a description of the affected servers and the setting's value.
+    pub(super) title: fn(&str, &str) -> String,
+    /// The help text that is printed before the suggested value.
+    pub(super) help: &'static str,
+    pub(super) suggested_value: Literal,
+    pub(super) note: Option<&'static str>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Condition {
+    Above(i128),
+    Equals(i128),
+    /// A boolean setting is `no`.
+    Off,
+}
+
+impl Threshold {
+    /// Checks every Redis and Valkey server, but no sentinels.
+    pub(super) fn check(&self, model: &Model, diagnostics: &mut Diagnostics) {
+        self.check_where(model, diagnostics, |server| server.group.deployment.is_some());
+    }
+
+    /// Checks the servers and sentinels for which `applies` returns true. If the failing value is the server's default,
+    /// there is no line to point at, so it is reported at the name of the deployment or sentinel set.
+    pub(super) fn check_where(
+        &self,
+        model: &Model,
+        diagnostics: &mut Diagnostics,
+        applies: impl Fn(&EffectiveConfig<'_>) -> bool,
+    ) {
+        for servers in NodeGroup::all(model) {
+            let violation = |server: &EffectiveConfig<'_>| {
+                (self.fails(server) && applies(server))
+                    .then(|| server.span(self.setting).unwrap_or(servers.name.span))
+            };
+            for (span, nodes) in group_by_span(servers, violation) {
+                let first = nodes[0];
+                let value = first.value(self.setting).map(ToString::to_string).unwrap_or_default();
+                // Some settings have a different name in older versions.
+                let name = servers.lookup_directive(self.setting).map_or(self.setting, |(_, name)| name);
+                let mut diagnostic =
+                    Diagnostic::new(self.rule, span, (self.title)(&describe_nodes(&nodes), &value))
+                        .suggest_at(first.value_span(name), self.help, name, self.suggested_value.clone());
+                diagnostic.notes.extend(self.note.map(str::to_owned));
+                diagnostics.push(diagnostic.owned_by(servers.owner()));
+            }
+        }
+    }
+
+    fn fails(&self, server: &EffectiveConfig<'_>) -> bool {
+        match self.fails_if {
+            Condition::Above(max) => server.number(self.setting).is_some_and(|value| value > max),
+            Condition::Equals(value) => server.number(self.setting) == Some(value),
+            Condition::Off => server.bool_equals(self.setting, false),
+        }
+    }
+}

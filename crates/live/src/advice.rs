@@ -1,0 +1,107 @@
+//! What to do about a node that could not be checked.
+
+use cachewright_model::spec::{Platform, SecretRef};
+
+use crate::{ConnectionDetails, Error, LoginSource, PasswordSource};
+
+/// What to do, in one sentence.
+pub fn advice(error: &Error, connection: &ConnectionDetails) -> String {
+    next_step(error, connection) + &error.explain_hint()
+}
+
+fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
+    let help = match error {
+        Error::NoAuth | Error::WrongPass(_) | Error::NoPerm(_) => {
+            return login_advice(error, connection.login.as_ref());
+        }
+        Error::NoConnection(_) | Error::ConnectionLost(_) => {
+            "check that it is running and that this machine can reach its port. To connect through a tunnel, use `--via`"
+        }
+        Error::Timeout => {
+            "it hangs, runs a long command, or the network drops its answers. To wait longer, use `--timeout`"
+        }
+        Error::Tls(message) if message.contains("--") => {
+            "without these options, cachewright uses the files that the spec names, if this machine has them"
+        }
+        Error::Tls(_) => {
+            "check that it uses TLS on this port. `--cacert`, `--cert` and `--key` set the files to connect with"
+        }
+        Error::NameMismatch { .. } => {
+            "no password was sent. If this is the right server, issue a certificate for the `address` of its host, or set \
+            the name in this one: `tls.server-name` in the spec, or `--sni NAME`. `--no-verify-name` accepts any name from \
+             your own authority"
+        }
+        Error::Busy(_) => "try again when it is done",
+        Error::ConnectionRejected(message) if message.starts_with("DENIED") => {
+            "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
+        }
+        Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
+        Error::Unsupported(_) => "check it by hand; see `cachewright explain drift#what-drift-cannot-see`",
+        Error::NoEndpoint(Platform::RedisCloud) => {
+            "add it, or for `drift` set REDIS_CLOUD_API_KEY and REDIS_CLOUD_API_SECRET"
+        }
+        Error::NoEndpoint(_) => {
+            "add it, or for `drift` use `--aws`; see `cachewright explain platforms#elasticache`"
+        }
+        Error::Service(_) => "see `cachewright explain platforms#managed-services`",
+        Error::UnknownServer(_) => "check that this address leads to the server in the spec",
+    };
+    help.to_owned()
+}
+
+/// Which user and password were tried, and what to try instead.
+fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
+    let Some(LoginSource { user, password }) = login else {
+        return "the spec has no login for these sentinels. To use your own, select only sentinels, with the password in \
+        REDISCLI_AUTH and the user in `--user`"
+            .to_owned();
+    };
+    let is_default = user.as_deref().is_none_or(|user| user == "default");
+    let user = match user {
+        Some(user) => format!("user `{user}`"),
+        None => "the default user".to_owned(),
+    };
+    if matches!(error, Error::NoPerm(_)) {
+        return format!(
+            "{user} lacks the rights that cachewright needs: see `cachewright explain drift#logging-in`"
+        );
+    }
+    let tried = match password {
+        PasswordSource::Override => {
+            return format!(
+                "tried {user} with the password in REDISCLI_AUTH; without this variable, cachewright uses the password in the spec"
+            );
+        }
+        PasswordSource::Undeclared => {
+            return format!(
+                "the spec has no password for {user}: declare an `observer`, or pass `--user NAME`, with its password in the spec or in REDISCLI_AUTH"
+            );
+        }
+        PasswordSource::Spec(reference) => {
+            let secret_location = secret_location(reference);
+            format!(
+                "tried {user} with the password in {secret_location}, as in the spec; it may not be rolled out yet"
+            )
+        }
+        PasswordSource::Missing(SecretRef::Env(name)) => format!(
+            "the password of {user} is in the variable {name}, which is empty or not set here. Set it, or add it to the \
+            file that CACHEWRIGHT_SECRETS names"
+        ),
+        PasswordSource::Missing(SecretRef::File(path)) => {
+            format!("the password of {user} is in {path}, which is empty or cannot be read here")
+        }
+    };
+    if is_default {
+        return tried;
+    }
+    format!(
+        "{tried}. To log in as another user, pass `--user NAME`; its password comes from REDISCLI_AUTH or the spec"
+    )
+}
+
+fn secret_location(reference: &SecretRef) -> String {
+    match reference {
+        SecretRef::Env(name) => format!("the variable {name}"),
+        SecretRef::File(path) => path.clone(),
+    }
+}

@@ -1,0 +1,44 @@
+//! A synchronous wrapper around [`Connection`].
+
+use std::io;
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+
+use super::connection::{Connection, Timeouts};
+use super::query::ConnectOptions;
+use super::{ClientError, Error, TIMEOUT};
+
+/// Connections mostly wait for I/O, so one thread is enough.
+pub(super) fn runtime() -> io::Result<Runtime> {
+    Builder::new_current_thread().enable_all().build()
+}
+
+pub(super) struct BlockingConnection {
+    runtime: Runtime,
+    connection: Connection,
+    timeout: Duration,
+}
+
+impl BlockingConnection {
+    pub(super) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
+        Self::with_timeouts(server, Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 })
+    }
+
+    pub(super) fn with_timeouts(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
+        let runtime = runtime()
+            .map_err(|error| ClientError::ConnectionLost(cachewright_diagnostic::io_error_message(&error)))?;
+        let connection = runtime.block_on(Connection::open(server, timeouts))?;
+        Ok(BlockingConnection { runtime, connection, timeout: timeouts.reply })
+    }
+
+    /// Blocks until `work` finishes or the reply timeout passes.
+    pub(super) fn block_on<T>(
+        &mut self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>,
+    ) -> Result<T, ClientError> {
+        let work = async { timeout(self.timeout, work(&mut self.connection)).await };
+        Ok(self.runtime.block_on(work).unwrap_or(Err(Error::Timeout))?)
+    }
+}

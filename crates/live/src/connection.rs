@@ -1,0 +1,242 @@
+//! A TCP or TLS connection. The peer is untrusted, so replies are limited in time and size.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ::redis::aio::AsyncStream;
+use ::redis::{Pipeline, RedisError, Value, parse_redis_value_async};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, Take, WriteHalf, split};
+use tokio::net::{TcpStream, UnixStream, lookup_host};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use super::tls::{self, PeerCertificate, TlsClient};
+use super::{Address, ConnectOptions, Error};
+
+/// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
+const MAX_REPLY_BYTES: u64 = 32 << 20;
+
+/// How much of an unknown server's reply an error quotes.
+const MAX_QUOTED_CHARS: usize = 60;
+
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// After this text, an "unknown command" error echoes the arguments (`commandCheckExistence`, server.c). They are
+/// truncated, so searching for the whole password would miss it.
+const ARGUMENT_ECHO: &str = "with args beginning with";
+
+/// Timeouts and retries for one server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Covers all connection attempts and the TLS handshake.
+    pub connect: Duration,
+    /// Covers all replies to one pipeline.
+    pub reply: Duration,
+    /// Retries after a refused or reset connection, within the connect timeout.
+    pub retries: u32,
+}
+
+impl Default for Timeouts {
+    fn default() -> Self {
+        Timeouts { connect: Duration::from_secs(3), reply: Duration::from_secs(5), retries: 1 }
+    }
+}
+
+type Stream = Box<dyn AsyncStream + Send + Unpin>;
+
+pub(super) struct Connection {
+    reader: BufReader<Take<ReadHalf<Stream>>>,
+    writer: WriteHalf<Stream>,
+    reply_timeout: Duration,
+    /// Kept so that it can be redacted if the server echoes it.
+    password: String,
+    pub(super) certificate: Option<PeerCertificate>,
+}
+
+impl Connection {
+    /// Sends nothing but the TLS handshake, and fails if the certificate is not trusted.
+    pub(super) async fn open(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
+        let deadline = Instant::now() + timeouts.connect;
+        let mut retries = timeouts.retries;
+        let tcp = loop {
+            match open_stream(server, deadline).await {
+                Ok(stream) => break stream,
+                Err(error) if is_transient(&error) && retries > 0 => {
+                    retries -= 1;
+                    sleep(RETRY_DELAY).await;
+                }
+                Err(error) => {
+                    return Err(Error::NoConnection(cachewright_diagnostic::io_error_message(&error)));
+                }
+            }
+        };
+        let (stream, certificate): (Stream, _) = match &server.tls {
+            None => (tcp, None),
+            Some(client) => {
+                let handshake = handshake(client, &server.address, tcp);
+                let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
+                let certificate =
+                    stream.get_ref().1.peer_certificates().and_then(PeerCertificate::from_chain);
+                (Box::new(stream), certificate)
+            }
+        };
+        let (reader, writer) = split(stream);
+        let password = server.login.as_ref().map(|login| String::from_utf8_lossy(&login.password.0));
+        Ok(Connection {
+            reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
+            writer,
+            reply_timeout: timeouts.reply,
+            password: password.unwrap_or_default().into_owned(),
+            certificate,
+        })
+    }
+
+    /// Sends a pipeline and reads replies up to the first connection error. The redis crate's connections are not used
+    /// because they drop a reply that precedes the first command, which is how servers report `maxclients` and
+    /// protected mode.
+    pub(super) async fn query(&mut self, commands: &Pipeline) -> Vec<Result<Value, Error>> {
+        let mut replies = Vec::with_capacity(commands.len());
+        let limit = self.reply_timeout;
+        let read = timeout(limit, self.read_replies(commands, &mut replies)).await;
+        replies.extend(read.unwrap_or(Err(Error::Timeout)).err().map(Err));
+        replies
+    }
+
+    async fn read_replies(
+        &mut self,
+        commands: &Pipeline,
+        replies: &mut Vec<Result<Value, Error>>,
+    ) -> Result<(), Error> {
+        if commands.is_empty() {
+            return Ok(());
+        }
+        self.send(&commands.get_packed_pipeline()).await;
+        let first_bytes = self.reader.fill_buf().await?;
+        let line = first_bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        let line = String::from_utf8_lossy(line).into_owned();
+        let mut decoder = <_>::default();
+        for _ in commands.cmd_iter() {
+            let reply = parse_redis_value_async(&mut decoder, &mut self.reader).await;
+            replies.push(Ok(reply.map_err(|error| self.read_error(&error, &line))?));
+        }
+        Ok(())
+    }
+
+    fn read_error(&self, error: &RedisError, first_bytes: &str) -> Error {
+        if error.is_connection_dropped() {
+            self.eof_error()
+        } else if error.is_io_error() {
+            Error::ConnectionLost(error.to_string())
+        } else {
+            self.unknown_server_error(first_bytes)
+        }
+    }
+
+    /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
+    /// its reason.
+    pub(super) async fn send(&mut self, bytes: &[u8]) {
+        self.reader.get_mut().set_limit(MAX_REPLY_BYTES);
+        if self.writer.write_all(bytes).await.is_ok() {
+            let _ = self.writer.flush().await;
+        }
+    }
+
+    /// Reads a line and strips its line ending.
+    pub(super) async fn read_line(&mut self) -> Result<String, Error> {
+        let mut line = Vec::new();
+        self.reader.read_until(b'\n', &mut line).await?;
+        let line = line.strip_suffix(b"\n").ok_or_else(|| self.eof_error())?;
+        Ok(String::from_utf8_lossy(line).trim_end_matches('\r').to_owned())
+    }
+
+    /// End of input means that either the size limit was reached or the server closed the connection.
+    fn eof_error(&self) -> Error {
+        if self.reader.get_ref().limit() == 0 {
+            Error::UnknownServer(format!("it answers with more than {} MB", MAX_REPLY_BYTES >> 20))
+        } else {
+            Error::ConnectionLost("the server closed it".to_owned())
+        }
+    }
+
+    pub(super) fn unknown_server_error(&self, line: &str) -> Error {
+        let start: String = self.redact_password(line).chars().take(MAX_QUOTED_CHARS).collect();
+        Error::UnknownServer(format!("it says `{}`", start.trim_end()))
+    }
+
+    /// Servers that do not know AUTH (it was renamed, or they are not Redis) echo its arguments in their error.
+    pub(super) fn redact_password(&self, message: &str) -> String {
+        let message = without_echo(message);
+        if self.password.is_empty() {
+            message.to_owned()
+        } else {
+            message.replace(&self.password, "•••")
+        }
+    }
+}
+
+/// An error reply without the arguments that it repeats.
+pub(super) fn without_echo(message: &str) -> &str {
+    message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ','])
+}
+
+async fn open_stream(server: &ConnectOptions, deadline: Instant) -> io::Result<Stream> {
+    if let Some(socket) = &server.tunnel {
+        return Ok(Box::new(UnixStream::connect(socket).await?));
+    }
+    let stream = connect(&server.address, deadline).await?;
+    // Requests are written in one piece, so Nagle's algorithm would only add delay.
+    let _ = stream.set_nodelay(true);
+    Ok(Box::new(stream))
+}
+
+/// Tries each address of the host, giving each an equal share of the remaining time.
+async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> {
+    let timed_out = |message: &str| io::Error::other(message.to_owned());
+    let lookup = timeout_at(deadline, lookup_host((address.host.as_str(), address.port))).await;
+    let addresses: Vec<SocketAddr> = lookup.map_err(|_| timed_out("the DNS lookup timed out"))??.collect();
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    for (index, candidate) in addresses.iter().enumerate() {
+        let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
+        let limit = deadline.saturating_duration_since(Instant::now()) / remaining;
+        match timeout(limit, TcpStream::connect(candidate)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => last_error = error,
+            Err(_) => last_error = timed_out("no answer in time"),
+        }
+    }
+    Err(last_error)
+}
+
+async fn handshake(
+    client: &TlsClient,
+    address: &Address,
+    stream: Stream,
+) -> Result<TlsStream<Stream>, Error> {
+    let name = client.server_name(&address.host)?;
+    let connector = TlsConnector::from(Arc::clone(&client.config));
+    connector.connect(name, stream).await.map_err(|error| {
+        let reason = cachewright_diagnostic::io_error_message(&error);
+        tls_error(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
+    })
+}
+
+/// Extracts the TLS error that an I/O error wraps, if any.
+fn tls_error(error: &io::Error) -> Option<Error> {
+    error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()).map(tls::error)
+}
+
+impl From<io::Error> for Error {
+    /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
+    fn from(error: io::Error) -> Self {
+        tls_error(&error)
+            .unwrap_or_else(|| Error::ConnectionLost(cachewright_diagnostic::io_error_message(&error)))
+    }
+}
+
+/// Whether the error is typical of a server that is restarting.
+fn is_transient(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset)
+}

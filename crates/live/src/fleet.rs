@@ -1,0 +1,330 @@
+//! Works out how to connect to the nodes of a model, and queries them concurrently.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::spec::TlsSpec;
+use cachewright_model::{
+    AnyNode, Model, Node, SecretSource, Setting, SettingValue, Topology, hidden_directives,
+};
+use cachewright_servers::text::acl::Sensitive;
+use cachewright_servers::value::Value;
+use futures_util::future::join_all;
+use tokio::sync::Semaphore;
+
+use super::blocking::runtime;
+use super::connection::Timeouts;
+use super::memcached::{MemcachedState, observe_memcached};
+use super::query::ConnectOptions;
+use super::route::ConnectionDetails;
+use super::sentinel::{SentinelState, observe_sentinel};
+use super::server_state::{InfoFields, ServerState, observe_server};
+use super::tls::{PeerCertificate, TlsClient, TlsSettings};
+use super::{Address, Error, Identity, Protocol};
+
+/// The observed state of a node.
+#[derive(Debug, Clone)]
+pub enum NodeState {
+    Server(Box<ServerState>),
+    Sentinel(Box<SentinelState>),
+    Memcached(Box<MemcachedState>),
+    Unknown(Error),
+}
+
+impl NodeState {
+    /// The fields of `INFO`, or memcached's `stats`.
+    pub fn info_fields(&self) -> Option<&InfoFields> {
+        match self {
+            NodeState::Server(state) => Some(&state.info),
+            NodeState::Sentinel(state) => Some(&state.info),
+            NodeState::Memcached(state) => Some(&state.stats),
+            NodeState::Unknown(_) => None,
+        }
+    }
+
+    pub fn identity(&self) -> Option<&Identity> {
+        match self {
+            NodeState::Server(state) => Some(&state.identity),
+            NodeState::Sentinel(state) => Some(&state.identity),
+            NodeState::Memcached(state) => Some(&state.identity),
+            NodeState::Unknown(_) => None,
+        }
+    }
+
+    pub fn certificate(&self) -> Option<&PeerCertificate> {
+        match self {
+            NodeState::Server(state) => state.certificate.as_ref(),
+            NodeState::Sentinel(state) => state.certificate.as_ref(),
+            NodeState::Memcached(state) => state.certificate.as_ref(),
+            NodeState::Unknown(_) => None,
+        }
+    }
+}
+
+/// Connection options that add to or override the spec.
+pub struct FleetAccess<'a> {
+    /// A login to use instead of the one in the spec.
+    pub login: Option<LoginOverride>,
+    /// Whether to log in as a user who may change the server, unless `login` is set.
+    pub as_admin: bool,
+    /// TLS settings from the command line. Missing ones are read from the files that the spec names, if they exist
+    /// locally.
+    pub tls: TlsSettings,
+    /// The same settings as arguments for redis-cli and valkey-cli.
+    pub tls_cli_args: Vec<String>,
+    /// Address overrides for tunnels and NAT, keyed by the address in the spec, such as `10.0.1.11:6379`.
+    pub address_overrides: BTreeMap<String, Address>,
+    /// The user guarantees that no memcached runs with `-N`; see `observe_memcached`.
+    pub without_napi_ids: bool,
+    /// Resolves the spec's secret references.
+    pub secrets: &'a dyn SecretSource,
+    /// Reads a local file.
+    pub read_file: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
+    pub timeouts: Timeouts,
+    /// How many servers are queried at a time.
+    pub concurrency: usize,
+}
+
+/// A login from the command line. If the password is missing, it is looked up in the spec.
+#[derive(Debug, Clone)]
+pub struct LoginOverride {
+    /// `None` for the user that the spec names.
+    pub user: Option<String>,
+    pub password: Option<Sensitive<Vec<u8>>>,
+    /// Whether to send the password to sentinels too. They usually have a different one.
+    pub for_sentinels: bool,
+}
+
+impl LoginOverride {
+    pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Sensitive<Vec<u8>>> {
+        self.password.as_ref().filter(|_| self.for_sentinels || !matches!(node, AnyNode::Sentinel(..)))
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.user.is_some() && self.password.is_some()
+    }
+}
+
+/// Returns the nodes' states in input order. Calls `on_done` as each node finishes.
+pub fn observe<'m>(
+    model: &'m Model,
+    nodes: &[AnyNode<'m>],
+    access: &FleetAccess<'_>,
+    on_done: impl Fn(),
+) -> Vec<(AnyNode<'m>, NodeState)> {
+    let targets = nodes.iter().zip(connect_options(model, nodes, access));
+    let states = run_concurrently(targets, access.concurrency, async |(node, server)| {
+        let state =
+            async { observe_node(model, node, &server?, access.timeouts, access.without_napi_ids).await }
+                .await;
+        on_done();
+        state
+    });
+    nodes
+        .iter()
+        .copied()
+        .zip(states.into_iter().map(|state| state.unwrap_or_else(NodeState::Unknown)))
+        .collect()
+}
+
+/// How to connect to each node, or why that is not possible.
+pub fn connect_options(
+    model: &Model,
+    nodes: &[AnyNode<'_>],
+    access: &FleetAccess<'_>,
+) -> Vec<Result<ConnectOptions, Error>> {
+    let clients = TlsClients::new(nodes, access);
+    let server = |node: &AnyNode<'_>| {
+        if let AnyNode::Memcached(_, node) = node {
+            require_ascii_protocol(node)?;
+        }
+        if !model.host(node.host()).has_address() {
+            return Err(Error::NoEndpoint(node.platform()));
+        }
+        let route = ConnectionDetails::new(model, node, access);
+        Ok(ConnectOptions {
+            address: route.connect_address(),
+            tunnel: None,
+            login: route.login.as_ref().and_then(|source| source.resolve_credentials(access)),
+            // Verify the certificate against the server's address, not the tunnel's.
+            tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
+            renamed_commands: renamed_commands(node.setting("rename-command")),
+        })
+    };
+    nodes.iter().map(server).collect()
+}
+
+/// Runs `work` on every item with limited concurrency. Results are in input order.
+pub fn run_concurrently<I, T>(
+    items: impl Iterator<Item = I>,
+    concurrency: usize,
+    work: impl AsyncFn(I) -> Result<T, Error>,
+) -> Vec<Result<T, Error>> {
+    let runtime = match runtime() {
+        Ok(runtime) => runtime,
+        Err(error) => return items.map(|_| Err(Error::NoConnection(error.to_string()))).collect(),
+    };
+    let permits = Semaphore::new(concurrency);
+    let results = runtime.block_on(join_all(items.map(async |item| {
+        let _permit = permits.acquire().await;
+        work(item).await
+    })));
+    // Dropping the runtime would block on pending DNS lookups.
+    runtime.shutdown_background();
+    results
+}
+
+pub async fn observe_node(
+    model: &Model,
+    node: &AnyNode<'_>,
+    server: &ConnectOptions,
+    timeouts: Timeouts,
+    without_napi_ids: bool,
+) -> Result<NodeState, Error> {
+    match node {
+        AnyNode::Server(deployment, _) => {
+            let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+            let state =
+                observe_server(server, &hidden_directives(&deployment.target), in_cluster, timeouts).await?;
+            Ok(NodeState::Server(Box::new(state)))
+        }
+        AnyNode::Sentinel(sentinel_set, _) => {
+            let names: Vec<String> = model
+                .monitored_deployments(sentinel_set)
+                .map(|(_, _, monitor)| monitor.master_name.clone())
+                .collect();
+            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
+        }
+        AnyNode::Memcached(..) => {
+            let state = observe_memcached(server, without_napi_ids, timeouts).await?;
+            Ok(NodeState::Memcached(Box::new(state)))
+        }
+    }
+}
+
+fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
+    if node.overrides.get("enable-sasl").is_some() {
+        return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
+    }
+    match node.overrides.get("protocol").and_then(|option| option.first_arg()) {
+        Some("binary") => Err(Error::Unsupported("it only speaks the binary protocol".to_owned())),
+        _ => Ok(()),
+    }
+}
+
+/// A node's address according to the spec, with its TLS port if it has one.
+pub fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
+    let host = model.host(node.host()).address.value.clone();
+    let protocol = if matches!(node, AnyNode::Memcached(..)) { Protocol::Memcached } else { Protocol::Redis };
+    Address { protocol, host, port: node.client_port() }
+}
+
+/// The options that make redis-cli and valkey-cli connect to a node as we do.
+pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<String> {
+    let Some(files) = declared_tls(node) else { return Vec::new() };
+    let from_cli = &access.tls_cli_args;
+    let mut options = vec!["--tls".to_owned()];
+    options.extend(from_cli.iter().cloned());
+    let is_given = |option: &str| from_cli.iter().any(|arg| arg == option);
+    let use_server_certificate = !is_given("--cert");
+    for (option, path, is_wanted) in [
+        ("--cacert", files.ca_cert_file, !is_given("--cacert")),
+        ("--cert", files.certificate, use_server_certificate),
+        ("--key", files.key, use_server_certificate),
+    ] {
+        let path = path.filter(|path| is_wanted && (access.read_file)(Path::new(path)).is_some());
+        options.extend(path.into_iter().flat_map(|path| [option.to_owned(), path.to_owned()]));
+    }
+    options
+}
+
+/// Turns a `rename-command` setting into a map from lowercase original name to new name.
+pub fn renamed_commands(setting: Option<&Setting>) -> BTreeMap<String, String> {
+    let Some(setting) = setting else { return BTreeMap::new() };
+    let values = match &setting.value {
+        SettingValue::Values(values) => values.as_slice(),
+        SettingValue::Value(value) => std::slice::from_ref(value),
+        _ => &[],
+    };
+    let word = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let pairs = values.iter().filter_map(|value| match value {
+        Value::Args(args) => Some((word(args.first()?).to_ascii_lowercase(), word(args.get(1)?))),
+        _ => None,
+    });
+    pairs.collect()
+}
+
+/// One TLS client for each deployment or sentinel set.
+struct TlsClients(BTreeMap<String, Result<TlsClient, Error>>);
+
+impl TlsClients {
+    fn new(nodes: &[AnyNode<'_>], access: &FleetAccess<'_>) -> Self {
+        let mut clients = BTreeMap::new();
+        for node in nodes {
+            let Some(spec) = declared_tls(node) else { continue };
+            let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::Tls);
+            clients.entry(node.group_dir()).or_insert_with(make);
+        }
+        TlsClients(clients)
+    }
+
+    fn get(&self, node: &AnyNode<'_>) -> Result<Option<TlsClient>, Error> {
+        self.0.get(&node.group_dir()).cloned().transpose()
+    }
+}
+
+/// The TLS settings of servers in the spec; files are paths on their host.
+#[derive(Clone, Copy)]
+struct DeclaredTls<'m> {
+    server_name: Option<&'m str>,
+    ca_cert_file: Option<&'m str>,
+    certificate: Option<&'m str>,
+    key: Option<&'m str>,
+}
+
+impl<'m> DeclaredTls<'m> {
+    fn from_spec(spec: &'m TlsSpec) -> Self {
+        fn text(value: Option<&Spanned<String>>) -> Option<&str> {
+            value.map(|value| value.value.as_str())
+        }
+        DeclaredTls {
+            server_name: text(spec.server_name.as_ref()),
+            ca_cert_file: text(spec.ca_cert_file.as_ref()),
+            certificate: text(spec.cert_file.as_ref()),
+            key: text(spec.key_file.as_ref()),
+        }
+    }
+
+    fn from_memcached(node: &'m Node) -> Option<Self> {
+        let value = |name| node.overrides.get(name).and_then(|option| option.first_arg());
+        node.overrides.get("enable-ssl").map(|_| DeclaredTls {
+            server_name: None,
+            ca_cert_file: value("ssl_ca_cert"),
+            certificate: value("ssl_chain_cert"),
+            key: value("ssl_key"),
+        })
+    }
+}
+
+/// `None` if the node does not use TLS.
+fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
+    match node {
+        AnyNode::Memcached(_, node) => DeclaredTls::from_memcached(node),
+        AnyNode::Server(..) | AnyNode::Sentinel(..) => node.tls().map(|tls| DeclaredTls::from_spec(tls)),
+    }
+}
+
+/// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
+fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSettings {
+    let from_cli = &access.tls;
+    let read = |path: Option<&str>| path.and_then(|path| (access.read_file)(Path::new(path)));
+    let use_server_certificate = from_cli.certificate.is_none();
+    TlsSettings {
+        ca_certs: from_cli.ca_certs.clone().or_else(|| read(spec.ca_cert_file)),
+        certificate: from_cli.certificate.clone().or_else(|| read(spec.certificate)),
+        key: if use_server_certificate { read(spec.key) } else { from_cli.key.clone() },
+        server_name: from_cli.server_name.clone().or_else(|| spec.server_name.map(str::to_owned)),
+        ..from_cli.clone()
+    }
+}

@@ -1,0 +1,80 @@
+//! Probes a server or its binary, and records how it differs from the catalog (`cachewright learn`). Merging the result
+//! into a catalog is up to [`cachewright_servers::catalog`].
+
+mod build;
+mod commands;
+mod config_file;
+mod config_info;
+mod config_set;
+mod facts_file;
+mod report;
+mod settings;
+mod temp_server;
+mod values;
+
+use std::path::Path;
+
+use cachewright_servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
+
+pub use self::facts_file::{FACTS_FILE_HEADER, elasticache_file, facts_file};
+pub use self::report::{Aspect, CatalogComparison};
+use self::settings::SettingsLearner;
+use self::temp_server::STARTUP_SETTINGS;
+pub use self::temp_server::TempServer;
+use crate::redis::{Credentials, RedisClient};
+use crate::{Address, ClientError, Identity, Protocol};
+
+/// Starts a server on loopback in a temporary directory, probes it and stops it. Returns the differences from
+/// `baseline`, which defaults to the built-in catalog.
+pub fn learn_from_binary(
+    binary: &Path,
+    arguments: &[String],
+    baseline: Option<Catalog>,
+) -> Result<(LearnedFacts, CatalogComparison), ClientError> {
+    let process = TempServer::new(binary, arguments, Protocol::Redis)?;
+    let mut server = process.connect()?;
+    let identity = identity(&mut server)?;
+    let build = build::detect(&mut server, identity.version)?;
+    let mut target = Target::new(identity.engine, VersionRange::exactly(identity.version), build);
+    target.catalog = baseline.filter(|baseline| baseline.engine() == target.engine).unwrap_or(target.catalog);
+    let arguments = arguments.iter().filter_map(|argument| argument.strip_prefix("--"));
+    let overridden: Vec<&str> = arguments.chain(STARTUP_SETTINGS).collect();
+    let mut report = CatalogComparison::new(identity);
+
+    let settings = SettingsLearner { server: &mut server, target, report: &mut report };
+    let settings = settings.learn(binary, &overridden)?;
+    let commands = commands::learn(&mut server, &target, &mut report)?;
+    Ok((LearnedFacts { engine: target.engine, version: target.versions.first, settings, commands }, report))
+}
+
+/// Queries a running server with read-only commands. This finds new settings and commands, but only Valkey 9.2 and
+/// later also report which values a setting accepts.
+pub fn learn_from_server(
+    address: &Address,
+    login: Option<&Credentials>,
+) -> Result<LearnedFacts, ClientError> {
+    let mut server = RedisClient::connect(address, login)?;
+    let identity = identity(&mut server)?;
+    let build = build::detect_read_only(&mut server)?;
+    let target = Target::new(identity.engine, VersionRange::exactly(identity.version), build);
+    let mut report = CatalogComparison::new(identity);
+    let settings = SettingsLearner { server: &mut server, target, report: &mut report }.learn_read_only()?;
+    let commands = commands::learn(&mut server, &target, &mut report)?;
+    Ok(LearnedFacts { engine: target.engine, version: target.versions.first, settings, commands })
+}
+
+fn identity(server: &mut RedisClient) -> Result<Identity, ClientError> {
+    let identity = server.identity()?;
+    if identity.is_sentinel {
+        return Err(ClientError::ConnectionLost(
+            "it is a Sentinel; ask a server of the same version".to_owned(),
+        ));
+    }
+    let oldest = supported_minors(identity.engine).first();
+    if oldest.is_none_or(|oldest| identity.version < oldest.range.first) {
+        return Err(ClientError::ConnectionLost(format!(
+            "{identity} is older than all versions that are supported"
+        )));
+    }
+    Ok(identity)
+}

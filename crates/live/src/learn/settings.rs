@@ -1,0 +1,279 @@
+//! Learns which settings a server has, their defaults, and which values they accept.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_servers::catalog::{
+    ConfigGetVisibility, Directive, DirectiveFacts, Engine, FactChanges, FactTable, MissingFeatureBehavior,
+    SpecialSyntax, Target, ValueKind, Version, directives,
+};
+use serde_json::json;
+
+use super::config_set::{ConfigSetProbe, ProbeResult};
+use super::report::{Aspect, CatalogComparison};
+use super::values::ValueDomain;
+use super::{config_file, config_info};
+use crate::ClientError;
+use crate::redis::RedisClient;
+
+pub(super) struct SettingsLearner<'a> {
+    pub(super) server: &'a mut RedisClient,
+    pub(super) target: Target,
+    pub(super) report: &'a mut CatalogComparison,
+}
+
+/// The visibility and current value of each setting, by name.
+type ReportedSettings = BTreeMap<String, (ConfigGetVisibility, String)>;
+
+struct ProbedSetting {
+    name: String,
+    value: String,
+    /// Its catalog entry; `None` for a new setting.
+    catalog_entry: Option<(&'static Directive, &'static DirectiveFacts)>,
+    /// The fields that differ from the catalog.
+    fields: FactTable,
+}
+
+impl SettingsLearner<'_> {
+    /// Probes every setting with `CONFIG SET` or a configuration file. The `overridden` settings were set at startup,
+    /// so their values are not defaults.
+    pub(super) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<FactChanges, ClientError> {
+        let mut names = self.query_settings()?;
+        // Some versions accept any name in a file, because a module may define it.
+        let rejects_unknown_names =
+            config_file::probe(binary, "no-such-setting", "x")? == ProbeResult::Unknown;
+        for (name, facts) in self.all_names_and_aliases().into_iter().filter(|_| rejects_unknown_names) {
+            if !names.contains_key(name) && !is_statement(facts) {
+                let takes_two_args =
+                    matches!(facts.kind, ValueKind::Special(SpecialSyntax::Replicaof { .. }));
+                let value = if takes_two_args { "no one" } else { "x" };
+                if config_file::probe(binary, name, value)? != ProbeResult::Unknown {
+                    names.insert(name.to_owned(), (ConfigGetVisibility::Never, String::new()));
+                }
+            }
+        }
+        let (mut changes, settings) = self.compare_names(names, rejects_unknown_names);
+        for mut setting in settings {
+            self.probe_values(&mut setting, binary, overridden)?;
+            setting.record(&mut changes);
+        }
+        Ok(changes)
+    }
+
+    /// Learns which settings exist, without probing their values.
+    pub(super) fn learn_read_only(mut self) -> Result<FactChanges, ClientError> {
+        let names = self.query_settings()?;
+        let (mut changes, settings) = self.compare_names(names, false);
+        let mut described = config_info::query(self.server)?;
+        for mut setting in settings {
+            if setting.catalog_entry.is_none() {
+                setting.fields.extend(described.remove(&setting.name).unwrap_or_else(|| {
+                    let about = "Learned from a running server: which values it takes is not known";
+                    // Assume that it cannot be changed at runtime: the server may reject it.
+                    let fields =
+                        [("about", json!(about)), ("kind", json!({ "text": {} })), ("runtime", json!(false))];
+                    fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
+                }));
+            }
+            setting.record(&mut changes);
+        }
+        Ok(changes)
+    }
+
+    /// Queries `CONFIG GET *`, then asks for known hidden settings by name.
+    fn query_settings(&mut self) -> Result<ReportedSettings, ClientError> {
+        let listed = self.server.config_get("*")?.into_iter();
+        let mut names: ReportedSettings =
+            listed.map(|(name, value)| (name, (ConfigGetVisibility::Listed, value))).collect();
+        // Before 7.0, no setting is hidden, and CONFIG GET takes only one name.
+        if self.target.versions.first >= Version::new(7, 0, 0) {
+            let spellings = self.all_names_and_aliases();
+            let hidden = spellings.keys().copied().filter(|name| !names.contains_key(*name));
+            let command: Vec<&str> = ["CONFIG", "GET"].into_iter().chain(hidden).collect();
+            let hidden = self.server.query_map(&command)?.into_iter();
+            names.extend(hidden.map(|(name, value)| (name, (ConfigGetVisibility::ByExactName, value))));
+        }
+        Ok(names)
+    }
+
+    /// All directive names and aliases, across all versions.
+    fn all_names_and_aliases(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
+        directives(self.target).iter().copied().flat_map(names_and_aliases).collect()
+    }
+
+    /// Returns the changes that follow from the names alone, and the settings whose values can be probed.
+    fn compare_names(
+        &mut self,
+        mut names: ReportedSettings,
+        rejects_unknown_names: bool,
+    ) -> (FactChanges, Vec<ProbedSetting>) {
+        let (mut changes, mut settings) = (FactChanges::new(), Vec::new());
+        for &directive in directives(self.target) {
+            let Some(facts) = directive.at(self.target.versions.first) else {
+                for name in names_and_aliases(directive).into_keys() {
+                    if directive.backported {
+                        names.remove(name);
+                    } else if !names.contains_key(name) {
+                        self.report.record_if_different(
+                            Aspect::Names,
+                            name,
+                            None::<ConfigGetVisibility>,
+                            None,
+                        );
+                    }
+                }
+                continue;
+            };
+            let lacks_feature = facts.needs.is_some_and(|feature| !self.target.build.has(feature));
+            if facts.shown == ConfigGetVisibility::SpecialBuilds
+                || (lacks_feature && facts.without_feature == MissingFeatureBehavior::Unknown)
+                || (facts.shown == ConfigGetVisibility::Never
+                    && (!rejects_unknown_names || is_statement(facts)))
+            {
+                continue;
+            }
+            let (name, shown) = match facts.shown {
+                ConfigGetVisibility::ByAlias => (facts.aliases[0], ConfigGetVisibility::Listed),
+                shown => (facts.name, shown),
+            };
+            let found = names.remove(name);
+            let mut fields = FactTable::new();
+            let (mut aliases, mut aliases_differ) = (Vec::new(), false);
+            for other in names_and_aliases(directive).into_keys().filter(|other| *other != name) {
+                let is_known = names.remove(other).is_some()
+                    || (facts.shown == ConfigGetVisibility::ByAlias && !rejects_unknown_names);
+                aliases.extend(is_known.then_some(other));
+                aliases_differ |=
+                    self.report.record_if_different(Aspect::Names, other, facts.has_name(other), is_known);
+            }
+            if aliases_differ {
+                fields.insert("aliases".to_owned(), json!(aliases));
+            }
+            let found_shown = found.as_ref().map(|(shown, _)| *shown);
+            let differs = self.report.record_if_different(Aspect::Names, name, Some(shown), found_shown);
+            match found {
+                Some((shown, value)) if shown != ConfigGetVisibility::Never => {
+                    fields.extend(differs.then(|| ("shown".to_owned(), json!(shown))));
+                    let known = Some((directive, facts));
+                    settings.push(ProbedSetting {
+                        name: name.to_owned(),
+                        value,
+                        catalog_entry: known,
+                        fields,
+                    });
+                }
+                // The setting was removed, or is only accepted in files.
+                found if differs => {
+                    changes.insert(facts.name.to_owned(), found.map(|_| ignored_setting()));
+                }
+                _ => {}
+            }
+        }
+        for (name, (shown, value)) in names {
+            self.report.record_if_different(Aspect::Names, &name, None, Some(shown));
+            if shown == ConfigGetVisibility::Never {
+                changes.insert(name, Some(ignored_setting()));
+            } else {
+                let hidden =
+                    (shown != ConfigGetVisibility::Listed).then(|| ("shown".to_owned(), json!(shown)));
+                let secret = may_hold_secret(&name).then(|| ("secret".to_owned(), true.into()));
+                let fields = hidden.into_iter().chain(secret).collect();
+                settings.push(ProbedSetting { name, value, catalog_entry: None, fields });
+            }
+        }
+        (changes, settings)
+    }
+
+    /// Learns a setting's mutability, valid values and default.
+    fn probe_values(
+        &mut self,
+        setting: &mut ProbedSetting,
+        binary: &Path,
+        overridden: &[&str],
+    ) -> Result<(), ClientError> {
+        let ProbedSetting { name, value, catalog_entry: known, fields } = setting;
+        let facts = known.map(|(_, facts)| facts);
+        if name == "tls-port" && tls_port_probe_crashes(&self.target) {
+            return Ok(());
+        }
+        let mut config_set = ConfigSetProbe::new(self.server, self.target.versions.first);
+        let (runtime, protected) = match config_set.probe(name, value)? {
+            // The server only validates values of mutable settings.
+            ProbeResult::Accepted | ProbeResult::Rejected(_) => (true, false),
+            ProbeResult::Protected => (false, true),
+            ProbeResult::Immutable | ProbeResult::Unknown => (false, false),
+        };
+        let expected =
+            facts.map_or((true, false), |facts| (facts.runtime && !facts.protected, facts.protected));
+        if self.report.record_if_different(Aspect::Runtime, name, expected, (runtime, protected)) {
+            fields.insert("runtime".to_owned(), runtime.into());
+            fields.extend((protected != expected.1).then(|| ("protected".to_owned(), protected.into())));
+        }
+
+        let expected = facts.and_then(|facts| ValueDomain::from_kind(facts.kind));
+        // Error messages do not reveal the grammar of strings and special values.
+        if facts.is_none() || expected.is_some() {
+            let actual = ValueDomain::infer(expected.as_ref(), |value| {
+                // Use a file where CONFIG SET would skip validation or apply the value.
+                if runtime && config_set.is_atomic {
+                    config_set.probe(name, value)
+                } else {
+                    config_file::probe(binary, name, value)
+                }
+            })?;
+            if self.report.record_if_different(actual.aspect(), name, expected.as_ref(), Some(&actual)) {
+                fields.insert("kind".to_owned(), actual.to_kind_field(facts));
+            }
+        }
+
+        // The current value is not a default if it depends on the host or was set at startup.
+        let is_overridden = overridden
+            .iter()
+            .any(|overridden| facts.map_or(overridden == name, |facts| facts.has_name(overridden)));
+        let has_default = known
+            .is_none_or(|(directive, facts)| directive.default_varies.is_none() && facts.default.is_some());
+        let expected = facts.and_then(|facts| facts.default);
+        if has_default
+            && !is_overridden
+            && self.report.record_if_different(Aspect::Defaults, name, expected, Some(value))
+        {
+            fields.insert("default".to_owned(), value.as_str().into());
+        }
+        Ok(())
+    }
+}
+
+impl ProbedSetting {
+    /// Adds it to the changes if it is new or differs.
+    fn record(self, changes: &mut FactChanges) {
+        let ProbedSetting { name, catalog_entry: known, fields, .. } = self;
+        if known.is_none() || !fields.is_empty() {
+            changes.insert(known.map_or(name, |(_, facts)| facts.name.to_owned()), Some(fields));
+        }
+    }
+}
+
+/// Maps each name and alias of a directive to the newest revision that uses it.
+fn names_and_aliases(directive: &'static Directive) -> BTreeMap<&'static str, &'static DirectiveFacts> {
+    let names = |facts: &'static DirectiveFacts| facts.names().map(move |name| (name, facts));
+    directive.revisions.iter().flat_map(names).collect()
+}
+
+/// Whether the directive is a statement (`include`, `user`) and not a setting. These are the same in all versions.
+fn is_statement(facts: &DirectiveFacts) -> bool {
+    facts.shown == ConfigGetVisibility::Never && matches!(facts.kind, ValueKind::Special(_))
+}
+
+/// The fields for an obsolete setting: files may still contain it, but `CONFIG GET` never shows it.
+fn ignored_setting() -> FactTable {
+    let fields =
+        [("kind", json!("ignored")), ("runtime", json!(false)), ("shown", json!(ConfigGetVisibility::Never))];
+    fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
+}
+
+/// Whether a failed CONFIG SET with `tls-port` may crash the server: Redis 8.2.3 and 8.6.2 without TLS do.
+fn tls_port_probe_crashes(target: &Target) -> bool {
+    let affected = Version::new(8, 2, 0)..Version::new(8, 10, 0);
+    target.engine == Engine::Redis && affected.contains(&target.versions.first)
+}

@@ -1,0 +1,125 @@
+//! A throwaway server for probing.
+
+use std::fs::{self, File, Permissions};
+use std::io::Read;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use cachewright_servers::text::acl::Sensitive;
+use tempfile::TempDir;
+
+use crate::memcached::MemcachedClient;
+use crate::redis::{Credentials, RedisClient};
+use crate::{Address, ClientError, Protocol, TIMEOUT};
+
+/// Settings that [`TempServer`] overrides, so their defaults cannot be learned.
+pub(super) const STARTUP_SETTINGS: [&str; 3] = ["port", "bind", "requirepass"];
+
+/// Another process may take the free port before the server binds it.
+const START_RETRIES: usize = 2;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A server on loopback in a temporary directory; Redis and Valkey get a random password. Dropping it kills the process
+/// and removes the directory.
+pub struct TempServer {
+    dir: TempDir,
+    server: Option<Child>,
+    pub address: Address,
+    login: Credentials,
+}
+
+impl TempServer {
+    pub fn new(binary: &Path, arguments: &[String], protocol: Protocol) -> Result<Self, ClientError> {
+        let io_error = |error: std::io::Error| ClientError::ConnectionLost(error.to_string());
+        let try_start = || {
+            let mut server = TempServer::prepare(protocol).map_err(io_error)?;
+            server.start(binary, arguments).map_err(io_error)?;
+            server.wait_until_ready().map(|()| server)
+        };
+        try_start().or_else(|error| (0..START_RETRIES).find_map(|_| try_start().ok()).ok_or(error))
+    }
+
+    /// Creates a private directory and picks a free port and a password.
+    fn prepare(protocol: Protocol) -> std::io::Result<Self> {
+        let mut random = [0; 16];
+        File::open("/dev/urandom")?.read_exact(&mut random)?;
+        let password = format!("{:032x}", u128::from_ne_bytes(random));
+        let dir = tempfile::Builder::new()
+            .prefix("cachewright-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()?;
+        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let address = Address { protocol, host: "127.0.0.1".to_owned(), port };
+        let login = Credentials { user: None, password: Sensitive(password.into()) };
+        Ok(TempServer { dir, server: None, address, login })
+    }
+
+    fn start(&mut self, binary: &Path, arguments: &[String]) -> std::io::Result<()> {
+        // A bare name is looked up in PATH. A relative path must be resolved before the working directory changes.
+        let has_dir = binary.components().count() > 1;
+        let binary = if has_dir { fs::canonicalize(binary)? } else { binary.to_owned() };
+        let mut command = Command::new(binary);
+        let port = self.address.port.to_string();
+        if self.address.protocol == Protocol::Memcached {
+            // memcached requires `-u` when it runs as root, and ignores it otherwise.
+            command.args(["-l", "127.0.0.1", "-U", "0", "-u", "root", "-p", &port]);
+        } else {
+            let file = self.dir.path().join("server.conf");
+            let password = String::from_utf8_lossy(&self.login.password.0);
+            let values = [&port, "127.0.0.1", &password];
+            let lines = STARTUP_SETTINGS.iter().zip(values).map(|(name, value)| format!("{name} {value}\n"));
+            fs::write(&file, lines.collect::<String>())?;
+            command.arg(file);
+        }
+        let log = File::create(self.log())?;
+        command.args(arguments).current_dir(&self.dir);
+        let server = command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
+        self.server = Some(server);
+        Ok(())
+    }
+
+    fn log(&self) -> PathBuf {
+        self.dir.path().join("log")
+    }
+
+    fn wait_until_ready(&mut self) -> Result<(), ClientError> {
+        let start = Instant::now();
+        loop {
+            let identity = match self.address.protocol {
+                Protocol::Redis => self.connect().and_then(|mut server| server.identity()),
+                Protocol::Memcached => {
+                    MemcachedClient::connect(&self.address).and_then(|mut server| server.identity())
+                }
+            };
+            let Err(error) = identity else { return Ok(()) };
+            if self.server.as_mut().is_none_or(|server| !matches!(server.try_wait(), Ok(None))) {
+                let log = fs::read(self.log()).unwrap_or_default();
+                let log = String::from_utf8_lossy(&log);
+                let last = log.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
+                return Err(ClientError::ConnectionLost(format!("it does not start: {}", last.trim())));
+            }
+            if start.elapsed() > TIMEOUT {
+                return Err(error);
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    pub fn connect(&self) -> Result<RedisClient, ClientError> {
+        RedisClient::connect(&self.address, Some(&self.login))
+    }
+}
+
+impl Drop for TempServer {
+    fn drop(&mut self) {
+        if let Some(mut server) = self.server.take() {
+            // The process may have exited already.
+            let _ = server.kill();
+            let _ = server.wait();
+        }
+    }
+}

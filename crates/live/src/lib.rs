@@ -1,0 +1,171 @@
+//! Connects to running servers and reads their state. It does not interpret that state (`change` and `analyze` do), and
+//! never changes a server on its own.
+
+pub mod advice;
+mod blocking;
+mod cluster_nodes;
+mod connection;
+mod discover;
+mod error;
+mod fleet;
+mod identity;
+mod keys;
+pub mod learn;
+mod login;
+pub mod memcached;
+mod query;
+mod reading;
+pub mod redis;
+pub mod redis_cloud;
+mod refusals;
+mod request;
+mod route;
+pub mod select;
+mod sentinel;
+mod server_state;
+mod tls;
+
+use std::fmt;
+use std::net::{IpAddr, ToSocketAddrs};
+use std::str::FromStr;
+use std::time::Duration;
+
+pub use self::cluster_nodes::{ClusterNode, cluster_nodes};
+pub use self::connection::Timeouts;
+pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers};
+pub use self::error::{Error, ErrorKind};
+pub use self::fleet::{
+    FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, observe_node,
+    renamed_commands, run_concurrently,
+};
+pub use self::identity::Identity;
+pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};
+pub use self::login::{LoginSource, PasswordSource};
+pub use self::memcached::MemcachedState;
+pub(crate) use self::memcached::observe_memcached;
+pub use self::query::{ConnectOptions, Credentials, RequestError};
+pub use self::reading::{Reading, read};
+pub use self::refusals::refused_writes;
+pub use self::request::Request;
+pub use self::route::ConnectionDetails;
+pub(crate) use self::sentinel::observe_sentinel;
+pub use self::sentinel::{PrimaryPeers, SentinelState};
+pub use self::server_state::{InfoFields, LiveSettings, ServerState, observe_server};
+pub use self::tls::{
+    EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsSettings, crypto_provider, valid_until,
+};
+
+/// The connect and reply timeout of the synchronous clients.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Where a server listens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Address {
+    pub protocol: Protocol,
+    /// A host name or an address, without brackets.
+    pub host: String,
+    pub port: u16,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// RESP: Redis, Valkey and Sentinel.
+    Redis,
+    /// The ASCII protocol.
+    Memcached,
+}
+
+impl Address {
+    /// Whether the host resolves, and only to loopback addresses.
+    pub fn is_loopback(&self) -> bool {
+        let addresses = (self.host.as_str(), self.port).to_socket_addrs();
+        addresses.is_ok_and(|addresses| {
+            let ips: Vec<IpAddr> = addresses.map(|address| address.ip()).collect();
+            !ips.is_empty() && ips.iter().all(IpAddr::is_loopback)
+        })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("an address is written as `redis://127.0.0.1:6379`, `memcached://127.0.0.1:11211` or `[::1]:6379`")]
+pub struct ParseAddressError;
+
+impl FromStr for Address {
+    type Err = ParseAddressError;
+
+    /// Reads `redis://HOST:PORT`, `valkey://`, `sentinel://` (all the same protocol) or `memcached://`; without a
+    /// scheme, `redis://` is assumed.
+    fn from_str(text: &str) -> Result<Self, ParseAddressError> {
+        let (protocol, rest) = match text.split_once("://") {
+            None => (Protocol::Redis, text),
+            Some(("redis" | "valkey" | "sentinel", rest)) => (Protocol::Redis, rest),
+            Some(("memcached", rest)) => (Protocol::Memcached, rest),
+            Some(_) => return Err(ParseAddressError),
+        };
+        let (host, port) = rest.trim_end_matches('/').rsplit_once(':').ok_or(ParseAddressError)?;
+        let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+        let host = match bare {
+            Some(inner) => inner,
+            None if host.contains([':', '[', ']', '/', '@']) => return Err(ParseAddressError),
+            None => host,
+        };
+        let port = port.parse().map_err(|_| ParseAddressError)?;
+        if host.is_empty() {
+            Err(ParseAddressError)
+        } else {
+            Ok(Address { protocol, host: host.to_owned(), port })
+        }
+    }
+}
+
+/// An error of the synchronous clients.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ClientError {
+    /// An error reply, without the generic `ERR` prefix.
+    #[error("the server refuses: {0}")]
+    Rejected(String),
+    #[error("lost the connection to the server: {0}")]
+    ConnectionLost(String),
+    #[error("could not parse the server's answer to {0}")]
+    Malformed(&'static str),
+}
+
+impl From<Error> for ClientError {
+    fn from(error: Error) -> Self {
+        ClientError::ConnectionLost(error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_addresses() {
+        let read =
+            |text: &str| text.parse::<Address>().map(|address| (address.protocol, address.to_string()));
+        assert_eq!(read("127.0.0.1:6379"), Ok((Protocol::Redis, "127.0.0.1:6379".to_owned())));
+        assert_eq!(read("valkey://[::1]:7000/"), Ok((Protocol::Redis, "[::1]:7000".to_owned())));
+        assert_eq!(read("memcached://cache-1:11211"), Ok((Protocol::Memcached, "cache-1:11211".to_owned())));
+        for text in ["", "localhost", ":6379", "::1:6379", "http://a:1", "a:70000", "redis://u@a:1"] {
+            assert_eq!(read(text), Err(ParseAddressError), "{text}");
+        }
+    }
+
+    #[test]
+    fn recognizes_loopback_addresses() {
+        let loopback = |text: &str| text.parse::<Address>().unwrap().is_loopback();
+        assert!(loopback("127.0.0.1:1") && loopback("[::1]:1") && loopback("127.8.0.1:1"));
+        assert!(!loopback("192.0.2.1:1") && !loopback("[2001:db8::1]:1"));
+    }
+}

@@ -1,0 +1,134 @@
+//! Chooses each node's login: from the command line, or else from the spec.
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
+use cachewright_servers::catalog::sentinel::behaviour;
+use cachewright_servers::text::acl::Sensitive;
+
+use super::fleet::{FleetAccess, LoginOverride};
+use super::query::Credentials;
+
+const DEFAULT_USER: &str = "default";
+
+/// The login for a node, without the password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoginSource {
+    /// `None` for the default user.
+    pub user: Option<String>,
+    pub password: PasswordSource,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PasswordSource {
+    /// From `REDISCLI_AUTH`.
+    Override,
+    /// From a secret reference in the spec.
+    Spec(SecretRef),
+    /// The spec refers to a secret that is empty or unavailable.
+    Missing(SecretRef),
+    /// The spec has no password for the user.
+    Undeclared,
+}
+
+impl LoginSource {
+    fn from_spec(user: Option<String>, reference: &SecretRef, access: &FleetAccess<'_>) -> Self {
+        let is_available = access.secrets.get(reference).is_some_and(|secret| !secret.0.is_empty());
+        let source = if is_available { PasswordSource::Spec } else { PasswordSource::Missing };
+        LoginSource { user, password: source(reference.clone()) }
+    }
+
+    fn from_observer(login: &cachewright_model::Login, access: &FleetAccess<'_>) -> Self {
+        let user = login.user.as_ref().map(|user| user.value.clone());
+        LoginSource::from_spec(user, &login.password.value, access)
+    }
+
+    /// Resolves the password; `None` if it is unavailable.
+    pub(super) fn resolve_credentials(&self, access: &FleetAccess<'_>) -> Option<Credentials> {
+        let password = match &self.password {
+            PasswordSource::Override => access.login.as_ref()?.password.clone()?,
+            PasswordSource::Spec(reference) => Sensitive(access.secrets.get(reference)?.0),
+            PasswordSource::Missing(_) | PasswordSource::Undeclared => return None,
+        };
+        Some(Credentials { user: self.user.clone(), password })
+    }
+}
+
+/// Chooses at most one login. Retrying with another would reveal a password that is not meant for this server.
+///
+/// Shells often export `REDISCLI_AUTH` for one server or another. So it only counts for a user that the command line names,
+/// or if the spec's password for the default user is not at hand.
+pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<LoginSource> {
+    let (login, users) = match node {
+        AnyNode::Server(deployment, node) => (server_login(deployment, node, access), &deployment.users),
+        AnyNode::Sentinel(set, node) => (sentinel_login(set, node, access)?, &set.users),
+        AnyNode::Memcached(..) => return None,
+    };
+    let lacks_password = match login.password {
+        PasswordSource::Missing(_) => true,
+        // The spec may have only its hash.
+        PasswordSource::Undeclared => {
+            users.iter().any(|user| user.name.value == DEFAULT_USER && !user.passwords.is_empty())
+        }
+        PasswordSource::Override | PasswordSource::Spec(_) => false,
+    };
+    let has_override = access.login.as_ref().is_some_and(|login| login.password_for(node).is_some());
+    let uses_override = has_override && lacks_password && login.user.is_none();
+    Some(if uses_override { LoginSource { user: None, password: PasswordSource::Override } } else { login })
+}
+
+/// Uses the credentials from the command line, else the spec's `observer` user, else the default user.
+fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) -> LoginSource {
+    let from_cli = access.login.as_ref();
+    let user = from_cli.and_then(|from_cli| from_cli.user.clone());
+    if from_cli.is_some_and(LoginOverride::is_complete) {
+        return LoginSource { user, password: PasswordSource::Override };
+    }
+    let admin = deployment.admin().filter(|_| access.as_admin).map(|admin| admin.name.value.clone());
+    let user = user.or(admin);
+    if let (None, Some(observer)) = (&user, &deployment.observer) {
+        return LoginSource::from_observer(observer, access);
+    }
+    match password_of(deployment, node, user.as_deref().unwrap_or(DEFAULT_USER)) {
+        Some(reference) => LoginSource::from_spec(user, reference, access),
+        None => LoginSource { user, password: PasswordSource::Undeclared },
+    }
+}
+
+/// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
+/// choose between the observer and the default user.
+fn sentinel_login(
+    sentinel_set: &SentinelSet,
+    sentinel: &Sentinel,
+    access: &FleetAccess<'_>,
+) -> Option<LoginSource> {
+    let from_cli = access.login.as_ref();
+    if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.is_complete()) {
+        // Sentinels of 6.0 have a password, but no users.
+        let target = &sentinel_set.target;
+        let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
+        let user = from_cli.user.clone().filter(|_| users);
+        return Some(LoginSource { user, password: PasswordSource::Override });
+    }
+    let use_default_user =
+        access.as_admin || from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
+    if let Some(observer) = sentinel_set.observer.as_ref().filter(|_| !use_default_user) {
+        return Some(LoginSource::from_observer(observer, access));
+    }
+    let reference = secret(sentinel_set.setting(sentinel, "requirepass"))?;
+    Some(LoginSource::from_spec(None, reference, access))
+}
+
+fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Option<&'d SecretRef> {
+    let user = deployment.users.iter().find(|user| user.name.value == name);
+    match user.and_then(User::plain_password) {
+        Some(password) => Some(password),
+        None => secret(deployment.setting(node, "requirepass").filter(|_| name == DEFAULT_USER)),
+    }
+}
+
+fn secret(setting: Option<&Setting>) -> Option<&SecretRef> {
+    match &setting?.value {
+        SettingValue::Secret(reference) => Some(reference),
+        _ => None,
+    }
+}

@@ -1,0 +1,174 @@
+//! Sends the login and all requests to a server in one pipeline, so they take one round trip.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
+use cachewright_servers::text::acl::Sensitive;
+
+use super::connection::{Connection, Timeouts};
+use super::request::Request;
+use super::tls::{PeerCertificate, TlsClient};
+use super::{Address, Error};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// `None` for the default user.
+    pub user: Option<String>,
+    pub password: Sensitive<Vec<u8>>,
+}
+
+/// Everything needed to connect and log in to a server.
+#[derive(Debug, Clone)]
+pub struct ConnectOptions {
+    pub address: Address,
+    /// A Unix socket that leads to `address`.
+    pub tunnel: Option<PathBuf>,
+    pub login: Option<Credentials>,
+    pub tls: Option<TlsClient>,
+    /// The `rename-command` map, keyed by the lowercase original name. An empty value means disabled.
+    pub renamed_commands: BTreeMap<String, String>,
+}
+
+/// Why a single request failed on an otherwise working connection.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    #[error("the command was renamed or disabled")]
+    Disabled,
+    /// The server's error reply, with any password removed.
+    #[error("{0}")]
+    ErrorReply(String),
+    #[error("the answer could not be parsed")]
+    Malformed,
+    /// The caller did not need this data.
+    #[error("it was not requested")]
+    NotRequested,
+}
+
+impl RequestError {
+    /// Whether it is an error reply with this code, such as `NOQUORUM`.
+    pub fn has_code(&self, code: &str) -> bool {
+        matches!(self, RequestError::ErrorReply(message) if message.split(' ').next() == Some(code))
+    }
+}
+
+/// A server's replies, in request order.
+pub(super) struct Replies {
+    replies: std::vec::IntoIter<Result<Value, RequestError>>,
+    pub(super) certificate: Option<PeerCertificate>,
+}
+
+impl Replies {
+    pub(super) fn next<T: FromRedisValue>(&mut self) -> Result<T, RequestError> {
+        let reply = self.replies.next().unwrap_or(Err(RequestError::Malformed))?;
+        from_redis_value(reply).map_err(|_| RequestError::Malformed)
+    }
+
+    pub(super) fn next_text(&mut self) -> Result<String, RequestError> {
+        self.next::<Vec<u8>>().map(|text| String::from_utf8_lossy(&text).into_owned())
+    }
+
+    /// Parses the next reply as `name:value` lines.
+    pub(super) fn next_info_fields(&mut self) -> Result<BTreeMap<String, String>, RequestError> {
+        self.next_text().map(|text| parse_info_fields(&text))
+    }
+}
+
+/// Parses the `name:value` lines of `INFO` or `CLUSTER INFO`.
+pub(super) fn parse_info_fields(text: &str) -> BTreeMap<String, String> {
+    let pairs = text.lines().filter_map(|line| line.split_once(':'));
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+pub(super) async fn query(
+    server: &ConnectOptions,
+    requests: &[Request],
+    timeouts: Timeouts,
+) -> Result<Replies, Error> {
+    let mut connection = Connection::open(server, timeouts).await?;
+    let replies = log_in_and_query(&mut connection, server, requests).await?.into_iter();
+    Ok(Replies { replies, certificate: connection.certificate })
+}
+
+/// Logs in if there is a login, then sends the requests. The outer error is one that affects the whole server.
+pub(super) async fn log_in_and_query(
+    connection: &mut Connection,
+    server: &ConnectOptions,
+    requests: &[Request],
+) -> Result<Vec<Result<Value, RequestError>>, Error> {
+    let login = server.login.as_ref().and_then(|login| {
+        let mut command = server.command("AUTH")?;
+        command.arg(login.user.as_deref()).arg(login.password.0.as_slice());
+        Some(command)
+    });
+    let enabled: Vec<Option<Cmd>> = requests.iter().map(|request| server.encode(request)).collect();
+    let mut commands = Pipeline::new();
+    for command in login.iter().chain(enabled.iter().flatten()) {
+        commands.add_command(command.clone());
+    }
+    let mut replies = connection.query(&commands).await.into_iter();
+    let mut next = || classify_reply(replies.next().unwrap_or(Err(Error::Timeout))?, connection);
+    if login.is_some() {
+        match next()? {
+            // The server requires no password. Continue: `drift` reports this when it compares the ACL users.
+            Err(RequestError::ErrorReply(message)) if message.contains("without any password configured") => {
+            }
+            Err(error) => return Err(Error::WrongPass(error.to_string())),
+            Ok(_) => {}
+        }
+    }
+    enabled
+        .iter()
+        .map(|command| if command.is_some() { next() } else { Ok(Err(RequestError::Disabled)) })
+        .collect()
+}
+
+/// Separates errors that affect the whole server (outer) from those that affect only this request (inner).
+pub(super) fn classify_reply(
+    reply: Value,
+    connection: &Connection,
+) -> Result<Result<Value, RequestError>, Error> {
+    let Value::ServerError(error) = reply else { return Ok(Ok(reply)) };
+    let message = connection.redact_password(error.details().unwrap_or_default());
+    match Error::from_reply(error.code(), &message) {
+        // A missing permission affects only this request.
+        Some(error) if !matches!(error, Error::NoPerm(_)) => Err(error),
+        _ => Ok(Err(RequestError::ErrorReply(format!("{} {message}", error.code()).trim_end().to_owned()))),
+    }
+}
+
+impl ConnectOptions {
+    /// A server without a login or TLS.
+    pub fn new(address: &Address) -> Self {
+        ConnectOptions {
+            address: address.clone(),
+            tunnel: None,
+            login: None,
+            tls: None,
+            renamed_commands: BTreeMap::new(),
+        }
+    }
+
+    /// The same options for another server.
+    pub fn at(&self, host: &str, port: u16) -> Self {
+        let tls = self.tls.clone().map(|tls| tls.renamed(&self.address.host, host));
+        ConnectOptions {
+            address: Address { host: host.to_owned(), port, ..self.address },
+            tls,
+            ..self.clone()
+        }
+    }
+
+    /// Starts a command, honoring `rename-command`. `None` if it is disabled.
+    pub(super) fn command(&self, name: &str) -> Option<Cmd> {
+        let name = self.renamed_commands.get(&name.to_ascii_lowercase()).map_or(name, String::as_str);
+        (!name.is_empty()).then(|| ::redis::cmd(name))
+    }
+
+    fn encode(&self, request: &Request) -> Option<Cmd> {
+        let args = request.args();
+        let mut command = self.command(&args[0])?;
+        command.arg(&args[1..]);
+        Some(command)
+    }
+}

@@ -1,0 +1,112 @@
+//! A synchronous client for Redis, Valkey and Sentinel.
+
+use std::collections::BTreeMap;
+
+use ::redis::{Pipeline, Value};
+
+use super::blocking::BlockingConnection;
+use super::connection::without_echo;
+pub use super::query::Credentials;
+use super::query::{ConnectOptions, log_in_and_query, parse_info_fields};
+use super::{Address, ClientError, Error, Identity, TIMEOUT, Timeouts};
+
+pub struct RedisClient {
+    connection: BlockingConnection,
+    server: ConnectOptions,
+}
+
+impl RedisClient {
+    pub fn connect(address: &Address, login: Option<&Credentials>) -> Result<Self, ClientError> {
+        let server = ConnectOptions { login: login.cloned(), ..ConnectOptions::new(address) };
+        Self::open(server, Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 })
+    }
+
+    pub fn open(server: ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
+        let mut connection = BlockingConnection::with_timeouts(&server, timeouts)?;
+        connection.block_on(async |connection| log_in_and_query(connection, &server, &[]).await)?;
+        Ok(RedisClient { connection, server })
+    }
+
+    pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {
+        self.pipeline([arguments])?.pop().ok_or(ClientError::Malformed("a command"))
+    }
+
+    /// Sends all commands at once, under the names that `rename-command` gives them. The server runs each of them, even
+    /// after one has failed. Returns the first error.
+    pub fn pipeline<A: AsRef<[u8]>>(
+        &mut self,
+        commands: impl IntoIterator<Item = impl AsRef<[A]>>,
+    ) -> Result<Vec<Value>, ClientError> {
+        let mut pipeline = Pipeline::new();
+        for words in commands {
+            let Some((name, arguments)) = words.as_ref().split_first() else { continue };
+            let name = String::from_utf8_lossy(name.as_ref());
+            let disabled = || ClientError::Rejected(format!("{name} is disabled by `rename-command`"));
+            let mut command = self.server.command(&name).ok_or_else(disabled)?;
+            for argument in arguments {
+                command.arg(argument.as_ref());
+            }
+            pipeline.add_command(command);
+        }
+        let replies = self.connection.block_on(async |connection| Ok(connection.query(&pipeline).await))?;
+        let check = |reply: Result<Value, Error>| match reply? {
+            Value::ServerError(error) => {
+                let message = without_echo(error.details().unwrap_or_default());
+                // The generic `ERR` prefix adds no information.
+                let code = Some(error.code()).filter(|code| *code != "ERR");
+                Err(ClientError::Rejected(
+                    code.map_or(message.to_owned(), |code| format!("{code} {message}")),
+                ))
+            }
+            value => Ok(value),
+        };
+        replies.into_iter().map(check).collect()
+    }
+
+    /// Runs a command and flattens its reply into strings.
+    pub fn query_strings<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, ClientError> {
+        let mut texts = Vec::new();
+        flatten(self.command(arguments)?, &mut texts);
+        Ok(texts)
+    }
+
+    /// Runs a command whose reply alternates names and values.
+    pub fn query_map<A: AsRef<[u8]>>(
+        &mut self,
+        arguments: &[A],
+    ) -> Result<BTreeMap<String, String>, ClientError> {
+        let mut texts = self.query_strings(arguments)?.into_iter();
+        let mut pairs = BTreeMap::new();
+        while let Some(name) = texts.next() {
+            pairs.insert(name, texts.next().ok_or(ClientError::Malformed("a command that returns pairs"))?);
+        }
+        Ok(pairs)
+    }
+
+    /// All fields of INFO.
+    pub fn info(&mut self) -> Result<BTreeMap<String, String>, ClientError> {
+        Ok(parse_info_fields(&self.query_strings(&["INFO"])?.concat()))
+    }
+
+    pub fn identity(&mut self) -> Result<Identity, ClientError> {
+        Identity::from_info(&self.info()?).ok_or(ClientError::Malformed("INFO"))
+    }
+
+    /// The rows of `CONFIG GET` for a pattern, by name.
+    pub fn config_get(&mut self, pattern: &str) -> Result<BTreeMap<String, String>, ClientError> {
+        self.query_map(&["CONFIG", "GET", pattern])
+    }
+}
+
+fn flatten(value: Value, out: &mut Vec<String>) {
+    match value {
+        Value::Array(items) => items.into_iter().for_each(|item| flatten(item, out)),
+        Value::BulkString(bytes) => out.push(String::from_utf8_lossy(&bytes).into_owned()),
+        Value::SimpleString(text) => out.push(text),
+        Value::Okay => out.push("OK".to_owned()),
+        Value::Int(number) => out.push(number.to_string()),
+        Value::Nil => out.push(String::new()),
+        // RESP3 types; this client uses RESP2.
+        _ => {}
+    }
+}

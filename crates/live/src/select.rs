@@ -1,0 +1,58 @@
+//! Resolves selectors such as `sessions`, `sessions/cache-a1` and `@cache-a1` to nodes.
+
+use cachewright_diagnostic::closest_match;
+use cachewright_model::{AnyNode, Model, SentinelSet};
+
+/// The selected nodes, in spec order. An empty list selects all nodes.
+pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
+    // A managed service has one address, so its first node stands for all.
+    let is_hidden = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, node) if deployment.managed.is_some() && deployment.nodes[0].id != node.id);
+    let all: Vec<AnyNode<'m>> = AnyNode::all(model).filter(|node| !is_hidden(node)).collect();
+    if all.is_empty() {
+        return Err("the spec declares no server".to_owned());
+    }
+    let names = |node: &AnyNode<'_>| {
+        [node.group_dir(), node.name(), format!("@{}", model.host(node.host()).name.value)]
+    };
+    for selector in selectors {
+        if !all.iter().any(|node| names(node).contains(selector)) {
+            let known: Vec<String> = all.iter().flat_map(names).collect();
+            return Err(format!(
+                "the spec has nothing called `{selector}`; {}",
+                hint(selector, &known, &all)
+            ));
+        }
+    }
+    let wanted =
+        |node: &AnyNode<'_>| selectors.is_empty() || names(node).iter().any(|name| selectors.contains(name));
+    Ok(all.into_iter().filter(wanted).collect())
+}
+
+/// Like [`nodes`], but a deployment also selects the sentinels that monitor it.
+pub fn nodes_with_sentinels<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
+    let sentinel_sets = model.sentinels.iter().filter(|sentinel_set| {
+        model.monitored_deployments(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name))
+    });
+    let selectors: Vec<String> = sentinel_sets
+        .map(|sentinel_set| SentinelSet::dir_name(&sentinel_set.name))
+        .chain(selectors.to_vec())
+        .collect();
+    nodes(model, &selectors)
+}
+
+fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
+    // `cache-a1` may be meant as the host `@cache-a1` or the node `sessions/cache-a1`.
+    let as_host = format!("@{selector}");
+    let node_suffix = format!("/{selector}");
+    let exact = known.iter().find(|name| **name == as_host || name.ends_with(&node_suffix));
+    let suggestion =
+        exact.map(String::as_str).or_else(|| closest_match(selector, known.iter().map(String::as_str)));
+    match suggestion {
+        Some(suggestion) => format!("did you mean `{suggestion}`?"),
+        None => {
+            let mut groups: Vec<String> = all.iter().map(AnyNode::group_dir).collect();
+            groups.dedup();
+            format!("its deployments are {}", groups.join(", "))
+        }
+    }
+}

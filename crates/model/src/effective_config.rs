@@ -1,0 +1,305 @@
+//! The effective settings of a server: the spec's value under any of the directive's aliases, or else the version's
+//! default.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Owner, Span, Spanned};
+use cachewright_servers::catalog::{Directive, Target, directive, sentinel};
+use cachewright_servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
+
+use crate::spec::TlsSpec;
+use crate::{Deployment, Model, Node, SentinelSet, Setting, SettingValue, Settings, Topology};
+
+/// A common view of a Redis or Valkey deployment and a sentinel set.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeGroup<'m> {
+    pub name: &'m Spanned<String>,
+    pub target: &'m Target,
+    pub version_span: Span,
+    pub shared_settings: &'m Settings,
+    pub nodes: &'m [Node],
+    pub invalid_settings: &'m BTreeSet<String>,
+    /// TLS as declared in the spec, whether or not the build supports it.
+    pub tls_spec: Option<&'m Spanned<TlsSpec>>,
+    pub build_tls: Option<Spanned<bool>>,
+    pub deployment: Option<&'m Deployment>,
+    defaults: &'static Defaults,
+}
+
+/// The directive that [`EffectiveConfig::output_limits`] reads.
+pub const OUTPUT_LIMITS: &str = "client-output-buffer-limit";
+
+impl<'m> NodeGroup<'m> {
+    /// Every deployment of Redis and Valkey, then every set of sentinels.
+    pub fn all(model: &'m Model) -> impl Iterator<Item = NodeGroup<'m>> {
+        let deployments = model.deployments.iter().map(NodeGroup::from_deployment);
+        deployments.chain(model.sentinels.iter().map(NodeGroup::from_sentinels))
+    }
+
+    pub fn from_deployment(deployment: &'m Deployment) -> Self {
+        let build = deployment.spec.build.as_ref();
+        NodeGroup {
+            name: &deployment.name,
+            target: &deployment.target,
+            version_span: deployment.version_span,
+            shared_settings: &deployment.shared_settings,
+            nodes: &deployment.nodes,
+            invalid_settings: &deployment.invalid_settings,
+            tls_spec: deployment.spec.tls.as_ref(),
+            build_tls: build.and_then(|build| build.tls),
+            deployment: Some(deployment),
+            defaults: Defaults::for_versions(deployment.target, deployment.target.versions),
+        }
+    }
+
+    fn from_sentinels(set: &'m SentinelSet) -> Self {
+        let build = set.spec.build.as_ref();
+        NodeGroup {
+            name: &set.name,
+            target: &set.target,
+            version_span: set.version_span,
+            shared_settings: &set.shared_settings,
+            nodes: &set.nodes,
+            invalid_settings: &set.invalid_settings,
+            tls_spec: set.spec.tls.as_ref(),
+            build_tls: build.and_then(|build| build.tls),
+            deployment: None,
+            defaults: Defaults::for_versions(set.target, set.target.versions),
+        }
+    }
+
+    /// The owner of findings about these servers.
+    pub fn owner(&self) -> Owner<&'m str> {
+        let name = self.name.value.as_str();
+        if self.deployment.is_some() { Owner::Deployment(name) } else { Owner::Sentinels(name) }
+    }
+
+    pub fn config_for(&self, node: &'m Node) -> EffectiveConfig<'m> {
+        EffectiveConfig { group: *self, node }
+    }
+
+    /// Looks up a directive by any alias, and returns it with its canonical name in the target version.
+    pub fn lookup_directive(&self, name: &str) -> Option<(&'static Directive, &'static str)> {
+        let directive = directive(self.target, name)?;
+        Some((directive, directive.at(self.target.versions.last)?.name))
+    }
+
+    /// Whether a setting that looks unset may have been dropped by a syntax error or a misspelled name.
+    fn may_have_dropped_settings(&self) -> bool {
+        // These belong to the deployment's table, not to `config`.
+        const KEYS: [&str; 4] = ["survives", "replicas", "replication", "users"];
+        let misspelled = |name: &String| {
+            !KEYS.contains(&name.as_str())
+                && directive(self.target, name).is_none()
+                && sentinel::directive(self.target, name).is_none()
+        };
+        self.deployment.is_some_and(|deployment| deployment.spec_partially_parsed)
+            || self.invalid_settings.iter().any(misspelled)
+    }
+
+    /// Whether a setting just repeats the default.
+    pub fn is_default(&self, setting: &Setting) -> bool {
+        let default = setting.directive.and_then(|directive| self.defaults.get(directive));
+        matches!(&setting.value, SettingValue::Value(value) if Some(value) == default)
+    }
+
+    /// Whether one of the directives has an invalid value, so that nothing that depends on it is known.
+    pub fn has_invalid(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.invalid_settings.contains(*name))
+    }
+
+    /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
+    pub fn find_eviction_policy(self, prefix: &str) -> Option<Spanned<&'static str>> {
+        EffectiveConfig::for_group(self)
+            .filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0))
+            .find_map(|server| {
+                let policy =
+                    server.enum_value("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
+                Some(Spanned::new(policy, server.setting_or_node_span("maxmemory-policy")))
+            })
+    }
+
+    pub fn in_cluster(&self) -> bool {
+        self.deployment.is_some_and(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
+    }
+}
+
+/// The name of a deployment or a sentinel set for messages: `sessions`, or the sentinels `main`.
+impl std::fmt::Display for NodeGroup<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let prefix = if self.deployment.is_none() { "the sentinels " } else { "" };
+        write!(f, "{prefix}`{}`", self.name.value)
+    }
+}
+
+/// The effective configuration of one server or sentinel.
+#[derive(Debug, Clone, Copy)]
+pub struct EffectiveConfig<'m> {
+    pub group: NodeGroup<'m>,
+    pub node: &'m Node,
+}
+
+impl<'m> EffectiveConfig<'m> {
+    pub fn for_server(deployment: &'m Deployment, node: &'m Node) -> Self {
+        NodeGroup::from_deployment(deployment).config_for(node)
+    }
+
+    pub fn for_sentinel(set: &'m SentinelSet, node: &'m Node) -> Self {
+        NodeGroup::from_sentinels(set).config_for(node)
+    }
+
+    pub fn for_group(group: NodeGroup<'m>) -> impl Iterator<Item = EffectiveConfig<'m>> {
+        group.nodes.iter().map(move |node| group.config_for(node))
+    }
+
+    /// Looks up an explicit or derived setting by any of the directive's aliases.
+    pub fn setting(&self, name: &str) -> Option<&'m Setting> {
+        // Settings of modules are not in the catalog.
+        let name = self.group.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
+        self.node.overrides.get(name).or_else(|| self.group.shared_settings.get(name))
+    }
+
+    /// All explicit and derived settings.
+    pub fn settings(&self) -> impl Iterator<Item = &'m Setting> + use<'m> {
+        self.group.shared_settings.with_overrides(&self.node.overrides)
+    }
+
+    /// Whether the version has the directive.
+    pub fn supports(&self, name: &str) -> bool {
+        self.group.lookup_directive(name).is_some()
+    }
+
+    /// The span of the setting's key; `None` if the server's default applies.
+    pub fn span(&self, name: &str) -> Option<Span> {
+        self.setting(name)?.origin.span()
+    }
+
+    /// The span of the setting's key, or of the node if the server's default applies.
+    pub fn setting_or_node_span(&self, name: &str) -> Span {
+        self.span(name).unwrap_or(self.node.span)
+    }
+
+    /// The span of the setting's value, for fixes.
+    pub fn value_span(&self, name: &str) -> Option<Span> {
+        self.setting(name)?.value_span
+    }
+
+    /// The value in effect: set in the spec, derived, or the server's default. `None` if it is invalid, may have been
+    /// dropped by a parse error, is a secret or a list of lines, if the version does not have the directive, or if the
+    /// default differs between the versions.
+    pub fn value(&self, name: &str) -> Option<&'m Value> {
+        let (directive, canonical) = self.group.lookup_directive(name)?;
+        if self.group.has_invalid(&[canonical, "config", "profiles"]) {
+            return None;
+        }
+        match self.setting(canonical).map(|setting| &setting.value) {
+            Some(SettingValue::Value(value)) => Some(value),
+            Some(_) => None,
+            None if self.group.may_have_dropped_settings() => None,
+            None if self
+                .group
+                .deployment
+                .and_then(|own| own.managed.as_ref())
+                .is_some_and(|managed| !managed.controls(directive)) =>
+            {
+                None
+            }
+            None => self.group.defaults.get(directive),
+        }
+    }
+
+    pub fn boolean(&self, name: &str) -> Option<bool> {
+        self.value(name)?.as_bool()
+    }
+
+    /// The effective `client-output-buffer-limit`. Client classes that the spec does not set keep their defaults.
+    pub fn output_limits(&self) -> Option<OutputLimits> {
+        let limits = |value: &Value| match value {
+            Value::OutputLimits(limits) => Some(**limits),
+            _ => None,
+        };
+        let set = self.value(OUTPUT_LIMITS).and_then(limits)?;
+        let default = self.group.defaults.get(directive(self.group.target, OUTPUT_LIMITS)?);
+        Some(default.and_then(limits).map_or(set, |default| set.or(default)))
+    }
+
+    /// Whether a boolean directive is known to equal `on`. False if its value is unknown.
+    pub fn bool_equals(&self, name: &str, on: bool) -> bool {
+        self.value(name) == Some(&Value::Bool(on))
+    }
+
+    /// An integer or a memory size.
+    pub fn number(&self, name: &str) -> Option<i128> {
+        self.value(name)?.as_number()
+    }
+
+    /// An explicit or derived integer. Ignores the server's default.
+    pub fn configured_integer(&self, name: &str) -> Option<i128> {
+        match self.setting(name)?.value {
+            SettingValue::Value(Value::Integer(number)) => Some(number),
+            _ => None,
+        }
+    }
+
+    pub fn bytes(&self, name: &str) -> Option<u64> {
+        self.value(name)?.as_byte_count()
+    }
+
+    /// The value of an enum directive.
+    pub fn enum_value(&self, name: &str) -> Option<&'static str> {
+        self.value(name)?.as_enum()
+    }
+
+    /// A string value; `None` if it is empty.
+    pub fn text(&self, name: &str) -> Option<&'m str> {
+        match self.value(name)? {
+            Value::Text(text) => std::str::from_utf8(text).ok().filter(|text| !text.is_empty()),
+            _ => None,
+        }
+    }
+
+    /// Whether an enum directive equals `word`, or a directive with several flags includes it.
+    pub fn has_flag(&self, name: &str, word: &str) -> bool {
+        match self.value(name) {
+            Some(Value::Enum(value)) => *value == word,
+            Some(Value::Flags(words)) => words.contains(&word),
+            _ => false,
+        }
+    }
+
+    pub fn save_points(&self) -> Option<&'m [SavePoint]> {
+        match self.value("save")? {
+            Value::Save(points) => Some(points.as_slice()),
+            _ => None,
+        }
+    }
+
+    pub fn saves_snapshots(&self) -> bool {
+        self.save_points().is_some_and(|points| !points.is_empty())
+    }
+
+    /// Whether AOF or RDB snapshots are enabled; `None` if unknown.
+    pub fn persists(&self) -> Option<bool> {
+        let aof = *self.value("appendonly")? == Value::Bool(true);
+        Some(aof || !self.save_points()?.is_empty())
+    }
+
+    /// Whether RDB snapshots are enabled and AOF is not.
+    pub fn is_rdb_only(&self) -> bool {
+        self.bool_equals("appendonly", false) && self.saves_snapshots()
+    }
+}
+
+/// Only the values in the rendered file, without defaults.
+impl FileValues for EffectiveConfig<'_> {
+    fn value(&self, name: &'static str) -> Option<&Value> {
+        match &self.setting(name)?.value {
+            SettingValue::Value(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    fn has_user_lines(&self) -> bool {
+        self.setting("user").is_some()
+    }
+}

@@ -1,0 +1,272 @@
+//! Traces a node's settings to their origins, for `cachewright why`. `report::why` prints the result.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
+use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
+
+use super::lower::last_known_version;
+use super::{AnyNode, Deployment, Model, Monitor, Node, SentinelSet, Setting, Topology};
+use crate::spec::SecretRef;
+
+/// The value of one setting on one node, and where it came from.
+#[derive(Debug)]
+pub struct Explanation<'m> {
+    pub key: ExplainedKey<'m>,
+    pub source: SettingSource<'m>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum ExplainedKey<'m> {
+    /// A redis.conf directive or a memcached option.
+    Plain(&'m str),
+    /// `sentinel NAME`
+    SentinelGlobal(&'m str),
+    /// `sentinel NAME MASTER_NAME`
+    SentinelPrimary { name: &'m str, master_name: &'m str },
+}
+
+#[derive(Debug)]
+pub enum SettingSource<'m> {
+    /// Set in the spec or derived from it.
+    Set {
+        setting: &'m Setting,
+        default: Option<&'static str>,
+    },
+    Unset {
+        default: Option<&'static str>,
+    },
+    /// Set to an invalid value. Holds the span of the error, if it can be found.
+    Invalid(Option<Span>),
+    /// `replicaof`, which servers change at run time, so it is never rendered. Holds the address and port of the
+    /// initial primary, unless the node starts as a primary.
+    ReplicaOf(Option<(&'m str, u16)>),
+    /// `sentinel monitor`, derived from the initial primary and the quorum.
+    Monitor {
+        primary: Spanned<(&'m str, u16)>,
+        quorum: Spanned<i64>,
+    },
+    /// `sentinel auth-user`, derived from the sentinel set's `auth`.
+    AuthUser(&'m Spanned<String>),
+    /// `sentinel auth-pass`, derived from the sentinel set's `auth`.
+    AuthPass(&'m Spanned<SecretRef>),
+}
+
+/// Why a name is not a setting of a node.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NoSuchSetting {
+    /// No version of the engine has it.
+    Unknown { engine: Engine, similar: Option<&'static str> },
+    /// Only other versions have it.
+    NotInVersion { engine: Engine, versions: VersionRange },
+}
+
+/// Explains the settings of one node.
+#[derive(Debug, Clone, Copy)]
+pub struct Explainer<'m> {
+    pub model: &'m Model,
+    pub node: AnyNode<'m>,
+    /// The spec's diagnostics. The model drops invalid values, so only these know their spans.
+    pub diagnostics: &'m Diagnostics,
+}
+
+impl<'m> Explainer<'m> {
+    /// Every setting that is set in the spec or derived from it.
+    pub fn all(&self) -> Vec<Explanation<'m>> {
+        let explain = |setting| self.explain_setting(setting);
+        match self.node {
+            AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
+            AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
+            AnyNode::Sentinel(sentinel_set, node) => {
+                let globals = sentinel_set
+                    .global_directives_for(node)
+                    .into_iter()
+                    .map(|setting| explain_sentinel_setting(setting, None));
+                let per_primary =
+                    self.model.monitored_deployments(sentinel_set).flat_map(|(_, _, monitor)| {
+                        monitor
+                            .settings
+                            .list()
+                            .map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
+                    });
+                sentinel_set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
+            }
+        }
+    }
+
+    /// One setting, by any of its aliases. A per-primary Sentinel setting has one explanation for each monitored
+    /// deployment.
+    ///
+    /// # Errors
+    /// If the node's version has no such setting.
+    pub fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
+        if let AnyNode::Sentinel(sentinel_set, node) = self.node
+            && let Some(explanations) = self.sentinel_directive(sentinel_set, node, name)
+        {
+            return Ok(explanations);
+        }
+        Ok(vec![match self.node {
+            AnyNode::Memcached(_, node) => self.memcached_option(node, name)?,
+            AnyNode::Server(..) | AnyNode::Sentinel(..) => self.directive(name)?,
+        }])
+    }
+
+    fn directive(&self, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
+        let target = self.node.target();
+        let (engine, versions) = (target.engine, target.versions);
+        let directive = catalog::directive(target, name);
+        let facts = directive.and_then(|directive| directive.revisions_in(versions).last());
+        // Module settings can be set without being in the catalog.
+        if let Some(setting) = self.node.setting(facts.map_or(name, |facts| facts.name)) {
+            return Ok(self.explain_setting(setting));
+        }
+        let Some(directive) = directive else {
+            let similar = catalog::suggest(target, versions, name).first().copied();
+            return Err(NoSuchSetting::Unknown { engine, similar });
+        };
+        let facts = directive
+            .at(last_known_version(target))
+            .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let source = match self.node {
+            AnyNode::Server(deployment, node) if directive.name == "replicaof" => {
+                let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
+                SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
+            }
+            _ => self.invalid_or_unset(facts.name, facts.default),
+        };
+        Ok(Explanation { key: ExplainedKey::Plain(facts.name), source })
+    }
+
+    fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
+        if let Some(setting) = node.overrides.get(name) {
+            return Ok(self.explain_setting(setting));
+        }
+        let (engine, versions) = (Engine::Memcached, self.node.target().versions);
+        let Some(option) = memcached::option(name) else {
+            let similar = memcached::suggest(versions, name).first().copied();
+            return Err(NoSuchSetting::Unknown { engine, similar });
+        };
+        let facts =
+            option.revisions_in(versions).last().ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let source = self.invalid_or_unset(option.name, facts.default.or(Some("off")));
+        Ok(Explanation { key: ExplainedKey::Plain(option.name), source })
+    }
+
+    /// Returns `None` if `name` is not a `sentinel …` directive.
+    fn sentinel_directive(
+        &self,
+        sentinel_set: &'m SentinelSet,
+        node: &Node,
+        name: &str,
+    ) -> Option<Vec<Explanation<'m>>> {
+        let target = &sentinel_set.target;
+        let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
+        let facts = directive.revisions_in(target.versions).last()?;
+        let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
+            let monitors = self.model.monitored_deployments(sentinel_set);
+            monitors
+                .filter_map(|(deployment, _, monitor)| {
+                    self.per_primary(facts, sentinel_set, deployment, monitor)
+                })
+                .collect()
+        } else {
+            let globals = sentinel_set
+                .global_directives_for(node)
+                .into_iter()
+                .filter(|setting| setting.name == facts.name);
+            globals.map(|setting| explain_sentinel_setting(setting, None)).collect()
+        };
+        if explanations.is_empty() {
+            let source = self.invalid_or_unset(facts.name, facts.default.or(Some("")));
+            explanations.push(Explanation { key: ExplainedKey::SentinelGlobal(facts.name), source });
+        }
+        Some(explanations)
+    }
+
+    fn per_primary(
+        &self,
+        facts: &'static SentinelFacts,
+        sentinel_set: &'m SentinelSet,
+        deployment: &'m Deployment,
+        monitor: &'m Monitor,
+    ) -> Option<Explanation<'m>> {
+        let name = facts.name;
+        if let Some(setting) = monitor.settings.get(name) {
+            return Some(explain_sentinel_setting(setting, Some(monitor)));
+        }
+        let source = match (name, &sentinel_set.auth) {
+            _ if deployment.invalid_settings.contains(name) => self.invalid(&deployment.name, name),
+            ("monitor", _) => {
+                let node = initial_primary(deployment)?;
+                let primary = Spanned::new(self.replication_address(deployment, node), node.span);
+                SettingSource::Monitor { primary, quorum: monitor.quorum }
+            }
+            ("auth-user", Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
+            ("auth-pass", Some(login)) => SettingSource::AuthPass(&login.password),
+            _ => SettingSource::Unset { default: Some(facts.default?) },
+        };
+        Some(Explanation {
+            key: ExplainedKey::SentinelPrimary { name, master_name: &monitor.master_name },
+            source,
+        })
+    }
+
+    fn explain_setting(&self, setting: &'m Setting) -> Explanation<'m> {
+        let target = self.node.target();
+        let default = if target.engine == Engine::Memcached {
+            memcached::option(&setting.name)
+                .and_then(|option| option.revisions_in(target.versions).last()?.default)
+        } else {
+            setting.directive.and_then(|directive| directive.at(last_known_version(target))?.default)
+        };
+        Explanation {
+            key: ExplainedKey::Plain(&setting.name),
+            source: SettingSource::Set { setting, default },
+        }
+    }
+
+    fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
+        let invalid = match self.node {
+            AnyNode::Server(deployment, _) => &deployment.invalid_settings,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.invalid_settings,
+            AnyNode::Memcached(deployment, _) => &deployment.invalid_settings,
+        };
+        if invalid.contains(name) {
+            self.invalid(self.node.group_name(), name)
+        } else {
+            SettingSource::Unset { default }
+        }
+    }
+
+    fn invalid(&self, owner: &str, name: &str) -> SettingSource<'m> {
+        let quoted = format!("`{name}`");
+        let mut matching = self.diagnostics.iter().filter(|diagnostic| {
+            diagnostic.title.contains(&quoted)
+                && diagnostic.owner.as_ref().is_none_or(|other| other.name() == owner)
+        });
+        SettingSource::Invalid(matching.find_map(Diagnostic::span))
+    }
+
+    fn replication_address(&self, deployment: &Deployment, node: &Node) -> (&'m str, u16) {
+        (&self.model.host(node.host).address.value, deployment.replication_port(node))
+    }
+}
+
+fn explain_sentinel_setting<'m>(setting: &'m Setting, monitor: Option<&'m Monitor>) -> Explanation<'m> {
+    let key = match monitor {
+        Some(monitor) => {
+            ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &monitor.master_name }
+        }
+        None => ExplainedKey::SentinelGlobal(&setting.name),
+    };
+    Explanation { key, source: SettingSource::Set { setting, default: None } }
+}
+
+fn initial_primary(deployment: &Deployment) -> Option<&Node> {
+    match deployment.topology {
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+            deployment.nodes.get(primary)
+        }
+        Topology::Standalone | Topology::Cluster { .. } => None,
+    }
+}

@@ -1,0 +1,39 @@
+//! Which nodes replicate from which, and which of them can take over.
+
+use crate::{Deployment, Node, NodeGroup, Topology};
+
+/// A primary and its replicas, as indexes in [`Deployment::nodes`].
+pub fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
+    match &deployment.topology {
+        Topology::Standalone => Vec::new(),
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+            let replicas = (0..deployment.nodes.len()).filter(|node| node != primary).collect();
+            vec![(*primary, replicas)]
+        }
+        Topology::Cluster { shards } => {
+            shards.iter().map(|shard| (shard.primary, shard.replicas.clone())).collect()
+        }
+    }
+}
+
+/// Whether a replica can be promoted automatically.
+pub fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
+    let servers = NodeGroup::from_deployment(deployment);
+    match &deployment.topology {
+        Topology::Cluster { .. } => {
+            !servers.config_for(node).bool_equals("cluster-replica-no-failover", true)
+        }
+        _ => servers.config_for(node).configured_integer("replica-priority") != Some(0),
+    }
+}
+
+/// Whether a node can be a primary. Initial primaries always can.
+pub fn can_be_primary(deployment: &Deployment, node: &Node) -> bool {
+    let is_node = |primary: usize| deployment.nodes.get(primary).is_some_and(|first| first.id == node.id);
+    can_be_promoted(deployment, node)
+        || match &deployment.topology {
+            Topology::Standalone => false,
+            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => is_node(*primary),
+            Topology::Cluster { shards } => shards.iter().any(|shard| is_node(shard.primary)),
+        }
+}

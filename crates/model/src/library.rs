@@ -1,0 +1,96 @@
+//! What the libraries that a user can name need from a server, from `schemas/libraries.toml`.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_servers::catalog::Version;
+use serde::Deserialize;
+
+use super::Deployment;
+use crate::spec::{LibraryName, UserSpec};
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Library {
+    pub title: String,
+    /// The version that the facts are from.
+    pub tested: String,
+    pub data: LibraryData,
+    /// The oldest version of Redis that it runs on.
+    pub since: Option<Version>,
+    /// How long a connection that it keeps using can be idle, with its default settings.
+    #[serde(default)]
+    pub idle_seconds: u64,
+    /// The commands that it also needs in a cluster. `None` if it does not support one.
+    pub cluster: Option<String>,
+    #[serde(default)]
+    pub(super) keys: Vec<String>,
+    /// `{db}` stands for each of the 16 default databases.
+    #[serde(default)]
+    channels: Vec<String>,
+    /// Separated by spaces, with `|` before a subcommand.
+    pub(super) commands: String,
+}
+
+impl Library {
+    /// The patterns of its channels. They can repeat.
+    pub(super) fn channels(&self) -> impl Iterator<Item = String> {
+        self.channels
+            .iter()
+            .flat_map(|pattern| (0..16).map(|number| pattern.replace("{db}", &number.to_string())))
+    }
+}
+
+/// What a library stores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LibraryData {
+    /// They exist nowhere else.
+    Jobs,
+    Cache,
+    None,
+}
+
+static LIBRARIES: LazyLock<BTreeMap<String, Library>> = LazyLock::new(|| {
+    toml::from_str(include_str!("../../../schemas/libraries.toml")).expect("tests read this file")
+});
+
+impl UserSpec {
+    pub fn libraries(&self) -> impl Iterator<Item = Spanned<&'static Library>> {
+        let names = self.library.iter().flat_map(|names| &names.value.0);
+        names.map(|name| name.map(|name: LibraryName| &LIBRARIES[name.name()]))
+    }
+}
+
+impl Deployment {
+    /// The libraries of its users, each once.
+    pub fn libraries(&self) -> impl Iterator<Item = Spanned<&'static Library>> {
+        let all = self.spec.users.iter().flat_map(|(_, user)| user.libraries());
+        all.map(|library| (&library.value.title, library)).collect::<BTreeMap<_, _>>().into_values()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_servers::catalog::{Engine, acl};
+
+    use super::*;
+
+    #[test]
+    fn every_library_has_known_commands_and_its_version_in_the_docs() {
+        for name in LibraryName::WORDS {
+            let library = &LIBRARIES[*name];
+            for command in library
+                .commands
+                .split_whitespace()
+                .chain(library.cluster.iter().flat_map(|names| names.split(' ')))
+            {
+                let (command, sub) =
+                    command.split_once('|').map_or((command, None), |(command, sub)| (command, Some(sub)));
+                assert!(acl::command(Engine::Redis, command, sub).is_some(), "{name}: {command} {sub:?}");
+            }
+            assert!(include_str!("../../../docs/libraries.md").contains(&library.tested), "{name}");
+        }
+    }
+}

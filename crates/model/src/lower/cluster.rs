@@ -1,0 +1,128 @@
+//! Clusters: shards and their nodes, placed by [`crate::placement`].
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
+
+use super::Lowering;
+use super::nodes::{BareNode, report_no_hosts};
+use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
+use crate::placement;
+use crate::placement::{Placement, PlacementHost, PlacementProblem, PlacementRequest};
+use crate::spec::{RedisSpec, Replicas, Survives, TopologyKind};
+use crate::topology::{NodeId, Shard, ShardId, Topology};
+
+pub(super) fn place(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &RedisSpec,
+    topology: Spanned<TopologyKind>,
+) -> Option<NodeLayout> {
+    let hosts = require_key(lowering, spec.hosts.as_ref(), "hosts", name, topology);
+    let shards = require_key(lowering, spec.shards.as_ref(), "shards", name, topology);
+    let replicas = replicas(lowering, spec, name);
+    let listed: Vec<_> = hosts?.value.iter().map(|host| (host, lowering.resolve_host(host))).collect();
+    report_no_hosts(lowering, name, hosts?);
+    // An undefined host would shift every node, so nothing is placed.
+    let resolved_hosts: Option<Vec<_>> = listed.into_iter().map(|(host, id)| Some((host, id?))).collect();
+    let resolved_hosts = resolved_hosts.filter(|resolved_hosts| !resolved_hosts.is_empty())?;
+    let shards =
+        u16::try_from(shards?.value).ok().filter(|shards| (1..=placement::MAX_SHARDS).contains(shards))?;
+    let placement_hosts: Vec<PlacementHost<'_>> = resolved_hosts
+        .iter()
+        .map(|(name, id)| {
+            let host = &lowering.hosts[id.0];
+            PlacementHost { id: *id, name: &name.value, address: &host.address.value, zone: host.zone() }
+        })
+        .collect();
+    let request = PlacementRequest {
+        hosts: &placement_hosts,
+        shards,
+        replicas: replicas?,
+        base_port: spec.port.map_or(DEFAULT_PORT, |port| port.value.0),
+        pins: &spec.pins,
+    };
+    let placement = placement::place(&request);
+    let names: Vec<&str> = resolved_hosts.iter().map(|(name, _)| name.value.as_str()).collect();
+    let colocation_allowed = lowering.survives_unreadable(name, spec)
+        || spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
+    for problem in &placement.problems {
+        // Zones matter only with `survives`, which has its own rule.
+        let reported_by_rule = matches!(problem, PlacementProblem::SharedZone { .. });
+        let is_allowed = colocation_allowed && matches!(problem, PlacementProblem::SharedMachine { .. });
+        if !reported_by_rule && !is_allowed {
+            lowering.diagnostics.extend(problem.diagnostic(name, hosts?.span, &names));
+        }
+    }
+    if placement.nodes.is_empty() {
+        return None;
+    }
+    let base_port = Spanned::new(request.base_port, spec.port.map_or(hosts?.span, |port| port.span));
+    Some(node_layout(
+        &placement,
+        &resolved_hosts.iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+        base_port,
+        lowering,
+    ))
+}
+
+fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String>) -> Option<u16> {
+    match &spec.replicas {
+        None if lowering.has_raw_key(name, "replicas") => None,
+        None => Some(0),
+        Some(Spanned { value: Replicas::PerShard(number), .. }) => Some(*number),
+        Some(Spanned { value: Replicas::Hosts(_), span }) => {
+            let title = format!("`replicas` of the cluster `{}` must be a number", name.value);
+            let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
+            lowering.diagnostics.push(
+                diagnostic
+                    .help("write how many replicas each shard has; `hosts` lists them all")
+                    .owned_by(name),
+            );
+            None
+        }
+    }
+}
+
+fn node_layout(
+    placement: &Placement,
+    hosts: &[&Spanned<String>],
+    base_port: Spanned<u16>,
+    lowering: &Lowering<'_>,
+) -> NodeLayout {
+    let port_span = base_port.span;
+    let mut host_spans: BTreeMap<&str, Span> = BTreeMap::new();
+    for host in hosts {
+        host_spans.entry(&host.value).or_insert(host.span);
+    }
+    let bare_nodes = placement
+        .nodes
+        .iter()
+        .map(|node| {
+            let name = lowering.hosts[node.host.0].name.value.as_str();
+            let host_span = host_spans.get(name).copied().unwrap_or(port_span);
+            let span = node.pin.as_ref().map_or(host_span, |pin| pin.span);
+            let port_span = node.pin.as_ref().map_or(port_span, |pin| pin.span);
+            // A pin may predate the deployment's current base port, and be below it.
+            let port_offset = node.port.saturating_sub(base_port.value);
+            BareNode {
+                id: NodeId(node.name.clone()),
+                host: node.host,
+                span,
+                port: node.port,
+                port_span,
+                port_offset,
+            }
+        })
+        .collect();
+    let shards = placement
+        .shards
+        .iter()
+        .filter_map(|shard| {
+            let (primary, replicas) = shard.nodes.split_first()?;
+            let id = ShardId(shard.number);
+            Some(Shard { id, primary: *primary, replicas: replicas.to_vec(), slots: shard.slots.clone() })
+        })
+        .collect();
+    NodeLayout { bare_nodes, topology: Topology::Cluster { shards }, all_nodes_resolved: true }
+}

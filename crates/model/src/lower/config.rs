@@ -1,0 +1,215 @@
+//! Turns `config` tables into settings: profiles in order, then the deployment, then the node. Later ones override,
+//! `unset` removes, and each setting remembers what it overrode.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, Syntax, builtin};
+use cachewright_servers::catalog::Target;
+use cachewright_servers::catalog::sentinel::SentinelScope;
+
+use super::resolve::{self, ResolvedName};
+use super::setting;
+use crate::origin::Origin;
+use crate::settings::{Setting, SettingValue, Settings};
+use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
+
+/// Which `config` table a setting comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ConfigLevel {
+    Profile,
+    Deployment,
+    Node,
+}
+
+impl ConfigLevel {
+    pub(super) fn origin(self, span: Span) -> Origin {
+        match self {
+            ConfigLevel::Profile => Origin::Profile(span),
+            ConfigLevel::Deployment => Origin::Deployment(span),
+            ConfigLevel::Node => Origin::Node(span),
+        }
+    }
+}
+
+/// The kind of settings in a `config` table.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum ConfigScope<'a> {
+    /// Directives of redis.conf.
+    Server,
+    /// `sentinel` directives of one scope, for the named sentinel set.
+    Sentinel(&'a str, SentinelScope),
+    /// Options of memcached.
+    Memcached,
+}
+
+/// The deployment and target version that a `config` table is validated against.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ConfigContext<'a> {
+    pub(super) owner: Owner<&'a str>,
+    pub(super) target: &'a Target,
+    pub(super) version_span: Span,
+    pub(super) sources: &'a Sources,
+    pub(super) scope: ConfigScope<'a>,
+}
+
+impl ConfigContext<'_> {
+    /// False for the configuration of an existing server, whose messages must not mention keys of a spec.
+    pub(super) fn has_spec(&self) -> bool {
+        self.sources.syntax(Some(self.version_span)) == Syntax::Spec
+    }
+
+    /// How to get a feature that the build lacks. `declaration` is its line in a spec's `build` table.
+    pub(super) fn feature_help(&self, declaration: &str) -> String {
+        if self.has_spec() {
+            format!("set `build = {{ {declaration} }}` if the build has it")
+        } else {
+            "use a build or load a module that has it".to_owned()
+        }
+    }
+
+    /// The product that reads the settings, for messages.
+    pub(super) fn product(&self) -> &'static str {
+        match self.scope {
+            ConfigScope::Sentinel(..) => "Sentinel",
+            ConfigScope::Server | ConfigScope::Memcached => self.target.engine.title(),
+        }
+    }
+
+    /// The product's term for a setting.
+    pub(super) fn setting_noun(&self) -> &'static str {
+        match self.scope {
+            ConfigScope::Server => "directive",
+            ConfigScope::Sentinel(..) => "setting",
+            ConfigScope::Memcached => "option",
+        }
+    }
+
+    /// The diagnostic label for `version_span`.
+    pub(super) fn version_label(&self) -> &'static str {
+        match self.scope {
+            ConfigScope::Sentinel(..) => "the version of the sentinels is set here",
+            ConfigScope::Server | ConfigScope::Memcached => "the version is set here",
+        }
+    }
+}
+
+/// The result of merging one or more `config` tables.
+#[derive(Debug, Clone, Default)]
+pub(super) struct MergedConfig {
+    pub(super) settings: Settings,
+    /// Names set with `{ override = … }`, which take precedence over derived values.
+    pub(super) forced_settings: Vec<String>,
+    /// Names with invalid values.
+    pub(super) invalid_settings: BTreeSet<String>,
+    /// Options whose value memcached misinterprets. They are still checked for conflicts with other options.
+    pub(super) misread_options: BTreeMap<String, Span>,
+}
+
+impl MergedConfig {
+    pub(super) fn requirepass(&self) -> Option<Spanned<SecretRef>> {
+        let setting = self.settings.get("requirepass")?;
+        Some(Spanned::new(setting.secret()?.clone(), setting.value_span?))
+    }
+}
+
+/// Merges a `config` table into the settings.
+pub(super) fn merge_config(
+    merged: &mut MergedConfig,
+    parent: Option<&Settings>,
+    level: ConfigLevel,
+    config: &ConfigTable,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    for unset in &config.unset {
+        let known = resolve::canonical_name(&unset.name, context);
+        let name = known.unwrap_or(&unset.name);
+        let removed = merged.settings.remove(name).is_some();
+        let inherited = parent.is_some_and(|parent| parent.get(name).is_some());
+        if !removed && !inherited && !unset.removed_entry {
+            let title = format!("`unset` removes `{}`, but nothing sets it", unset.name.value);
+            let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
+                .help("remove the name, or correct its spelling")
+                .owned_by(context.owner);
+            let is_known = known.is_some();
+            diagnostics.push(if is_known { diagnostic.fix_by_removing(unset.name.span) } else { diagnostic });
+        }
+    }
+    let mut seen: BTreeMap<String, &ConfigEntry> = BTreeMap::new();
+    for entry in &config.entries {
+        let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
+            Ok(resolved) => resolved,
+            Err(name) => {
+                merged.invalid_settings.insert(name);
+                continue;
+            }
+        };
+        if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
+            let both = [Some(entry.name.span), Some(other.name.span)];
+            diagnostics.retain_mut(|diagnostic| {
+                diagnostic.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&diagnostic.span())
+            });
+            diagnostics.push(alias_conflict(entry, other, context));
+            merged.invalid_settings.insert(resolved.name().to_owned());
+            continue;
+        }
+        merge_entry(merged, parent, level, entry, &resolved, context, diagnostics);
+    }
+}
+
+fn merge_entry(
+    merged: &mut MergedConfig,
+    parent: Option<&Settings>,
+    level: ConfigLevel,
+    entry: &ConfigEntry,
+    resolved: &ResolvedName,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    let name = resolved.name().to_owned();
+    let Some(parsed) = setting::parse_entry(entry, resolved, context, diagnostics) else {
+        merged.invalid_settings.insert(name);
+        return;
+    };
+    let removed = merged.settings.remove(&name);
+    let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
+    // Highest precedence first: lower layers of the same table, then earlier tables.
+    let layers = entry.overridden_spans.iter().rev().map(|span| level.origin(*span));
+    let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
+    if parsed.is_suspect {
+        merged.invalid_settings.insert(name.clone());
+    }
+    merged.forced_settings.retain(|other| *other != name);
+    if parsed.is_override {
+        merged.forced_settings.push(name.clone());
+    }
+    merged.misread_options.remove(&name);
+    merged.misread_options.extend(parsed.misread_span.map(|span| (name.clone(), span)));
+    // A memcached flag set to `false` is left off the command line.
+    if parsed.value == SettingValue::Lines(Vec::new()) {
+        return;
+    }
+    merged.settings.set(Setting {
+        name,
+        directive: resolved.directive(),
+        value: parsed.value,
+        origin: level.origin(entry.name.span),
+        value_span: Some(entry.value.span),
+        overridden,
+    });
+}
+
+fn alias_conflict(entry: &ConfigEntry, other: &ConfigEntry, context: ConfigContext<'_>) -> Diagnostic {
+    let title = format!("`{}` and `{}` are the same directive", other.name.value, entry.name.value);
+    let canonical = resolve::canonical_name(&entry.name, context).unwrap_or(&entry.name);
+    let diagnostic = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
+        .related(other.name.span, "also set here")
+        .help(format!("keep one of them, preferably `{canonical}`"))
+        .note("in a file, the last line would win, but a table has no order")
+        .owned_by(context.owner);
+    let same = entry.value.value == other.value.value;
+    match [entry, other].into_iter().find(|candidate| same && candidate.name.value != canonical) {
+        Some(redundant) => diagnostic.fix_by_removing(redundant.name.span),
+        None => diagnostic,
+    }
+}

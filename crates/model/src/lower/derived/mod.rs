@@ -1,0 +1,420 @@
+//! Derives settings from the hosts, topology, credentials and TLS table of the spec.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::Target;
+use cachewright_servers::value::{Value, combine_lines};
+
+use super::Lowering;
+use super::config::{ConfigContext, MergedConfig};
+use super::directive::{check_derived_available, newest_facts};
+use super::nodes::BareNode;
+use crate::origin::{Derivation, Origin};
+use crate::settings::{Setting, SettingValue};
+use crate::spec::{RedisSpec, SecretRef, TlsSpec, TopologyKind};
+use crate::topology::{Host, Login, Tls, User};
+
+/// A derived setting before validation.
+#[derive(Debug, Clone)]
+pub(super) struct DerivedSetting {
+    name: &'static str,
+    value: DerivedValue,
+    derivation: Derivation,
+    span: Span,
+    /// The value is the server's default. It is not rendered, and only serves to detect a conflicting explicit value.
+    is_default: bool,
+}
+
+#[derive(Debug, Clone)]
+enum DerivedValue {
+    Args(Vec<String>),
+    Secret(SecretRef),
+}
+
+fn setting_from_args<A: Into<String>>(
+    name: &'static str,
+    args: impl IntoIterator<Item = A>,
+    derivation: Derivation,
+    span: Span,
+) -> DerivedSetting {
+    let value = DerivedValue::Args(args.into_iter().map(Into::into).collect());
+    DerivedSetting { name, value, derivation, span, is_default: false }
+}
+
+fn setting_from_secret(
+    name: &'static str,
+    secret: &Spanned<SecretRef>,
+    derivation: Derivation,
+) -> DerivedSetting {
+    DerivedSetting {
+        name,
+        value: DerivedValue::Secret(secret.value.clone()),
+        derivation,
+        span: secret.span,
+        is_default: false,
+    }
+}
+
+/// The derived settings that all nodes of a deployment share.
+pub(super) fn deployment_settings(
+    spec: &RedisSpec,
+    topology: Spanned<TopologyKind>,
+    replication: Option<&Login>,
+    tls: Option<&Tls>,
+) -> Vec<DerivedSetting> {
+    let mut settings = Vec::new();
+    let in_cluster = topology.value == TopologyKind::Cluster;
+    let word = if in_cluster { "yes" } else { "no" };
+    let mut enabled = setting_from_args("cluster-enabled", [word], Derivation::Topology, topology.span);
+    enabled.is_default = !in_cluster;
+    settings.push(enabled);
+    if let Some(login) = replication {
+        if let Some(user) = &login.user {
+            settings.push(setting_from_args(
+                "masteruser",
+                [user.value.as_str()],
+                Derivation::Replication,
+                user.span,
+            ));
+        } else if spec.users.is_empty() {
+            // Replicas authenticate as the default user, so it needs their password.
+            settings.push(setting_from_secret("requirepass", &login.password, Derivation::Replication));
+        }
+        settings.push(setting_from_secret("masterauth", &login.password, Derivation::Replication));
+    }
+    if let (Some(tls), Some(spec)) = (tls, &spec.tls) {
+        settings.extend(certificate_settings(spec));
+        if tls.replication {
+            settings.push(tls_replication(tls));
+        }
+        if tls.cluster_bus {
+            settings.push(setting_from_args("tls-cluster", ["yes"], Derivation::Tls, tls.span));
+        }
+    }
+    settings
+}
+
+/// What a managed service lets the spec determine.
+pub(super) fn is_managed_setting(setting: &DerivedSetting) -> bool {
+    setting.derivation == Derivation::Topology
+}
+
+/// Settings for containers, unless the spec has its own value.
+pub(super) fn container_defaults(
+    explicit: &MergedConfig,
+    spec: &RedisSpec,
+    topology: TopologyKind,
+) -> Vec<DerivedSetting> {
+    let Some(platform) = spec.platform.filter(|platform| platform.has_containers()) else {
+        return Vec::new();
+    };
+    // The official images turn the first off, but a spec means the same everywhere. Without the second, a replica that
+    // saves nothing comes back with the snapshot of its last full sync, and its empty primary must not start.
+    let names = ["protected-mode", "rdb-del-sync-files"]
+        .into_iter()
+        .take(if topology == TopologyKind::Standalone { 1 } else { 2 });
+    let unset = names.filter(|name| explicit.settings.get(name).is_none());
+    unset.map(|name| setting_from_args(name, ["yes"], Derivation::Platform, platform.span)).collect()
+}
+
+pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
+    setting_from_args("tls-replication", ["yes"], Derivation::Tls, tls.span)
+}
+
+/// The certificates of a TLS table, for both servers and sentinels.
+pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
+    let mut settings = Vec::new();
+    let paths = [
+        ("tls-cert-file", &spec.cert_file),
+        ("tls-key-file", &spec.key_file),
+        ("tls-ca-cert-file", &spec.ca_cert_file),
+        ("tls-ca-cert-dir", &spec.ca_cert_dir),
+    ];
+    for (name, path) in paths {
+        if let Some(path) = path {
+            settings.push(setting_from_args(name, [path.value.as_str()], Derivation::Tls, path.span));
+        }
+    }
+    if let Some(password) = &spec.key_file_password {
+        settings.push(setting_from_secret("tls-key-file-pass", password, Derivation::Tls));
+    }
+    if let Some(clients) = spec.auth_clients {
+        use crate::spec::AuthClients;
+        let word = match clients.value {
+            AuthClients::Required => "yes",
+            AuthClients::Optional => "optional",
+            AuthClients::No => "no",
+        };
+        settings.push(setting_from_args("tls-auth-clients", [word], Derivation::Tls, clients.span));
+    }
+    settings
+}
+
+/// The inputs for deriving one node's settings.
+pub(super) struct NodeInputs<'a> {
+    pub(super) bare: &'a BareNode,
+    pub(super) host: &'a Host,
+    pub(super) tls: Option<(&'a Tls, &'a TlsSpec)>,
+    pub(super) data_dir: Spanned<String>,
+}
+
+/// `bind`, `dir` and the ports of a server or sentinel.
+pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
+    let NodeInputs { bare, host, tls, data_dir } = inputs;
+    let mut settings = Vec::new();
+    // A container listens on all its addresses, because they change and its name may not resolve yet.
+    if !host.platform.has_containers() {
+        settings.push(setting_from_args("bind", bind(host), Derivation::HostAddress, host.address.span));
+    }
+    settings.push(setting_from_args("dir", [data_dir.value.as_str()], Derivation::DataDir, data_dir.span));
+    let port =
+        |name, number: u32, span| setting_from_args(name, [number.to_string()], Derivation::Port, span);
+    let node_port = u32::from(bare.port);
+    match tls {
+        None => settings.push(port("port", node_port, bare.port_span)),
+        Some((tls, spec)) => match spec.port {
+            Some(tls_port) if tls.has_plain_port => {
+                // Uses the same offset as the plain port. Validation reports a result above 65535.
+                let number = u32::from(tls_port.value.0) + u32::from(bare.port_offset);
+                settings.push(port("port", node_port, bare.port_span));
+                settings.push(port("tls-port", number, tls_port.span));
+            }
+            _ => {
+                settings.push(setting_from_args("port", ["0"], Derivation::Tls, tls.span));
+                settings.push(port("tls-port", node_port, bare.port_span));
+            }
+        },
+    }
+    settings
+}
+
+/// The host's address comes first, because it is also the source address of outgoing connections. Loopback follows, for
+/// local tools.
+fn bind(host: &Host) -> Vec<String> {
+    let address = host.address.value.clone();
+    if host.is_loopback() { vec![address] } else { vec![address, "127.0.0.1".to_owned()] }
+}
+
+/// The announced address and the ACL file of a Redis or Valkey node.
+pub(super) fn announce_and_acl_settings(
+    inputs: &NodeInputs<'_>,
+    kind: TopologyKind,
+    users: Option<Span>,
+) -> Vec<DerivedSetting> {
+    let NodeInputs { host, data_dir, .. } = inputs;
+    let address = [host.address.value.as_str()];
+    let mut settings = Vec::new();
+    match (kind, host.ip()) {
+        (TopologyKind::Replicated | TopologyKind::Sentinel, _) => {
+            settings.push(setting_from_args(
+                "replica-announce-ip",
+                address,
+                Derivation::HostAddress,
+                host.address.span,
+            ));
+        }
+        (TopologyKind::Cluster, Some(IpAddr::V4(_) | IpAddr::V6(_))) => {
+            settings.push(setting_from_args(
+                "cluster-announce-ip",
+                address,
+                Derivation::HostAddress,
+                host.address.span,
+            ));
+        }
+        // A cluster's nodes know each other by IP address only.
+        (TopologyKind::Standalone, _) | (TopologyKind::Cluster, None) => {}
+    }
+    settings.extend(users.map(|span| acl_file(data_dir, span)));
+    settings
+}
+
+pub(super) fn first_user_span(users: &[User]) -> Option<Span> {
+    users.iter().map(|user| user.name.span).min()
+}
+
+/// The `aclfile` directive. `users` is the span that it is attributed to.
+pub(super) fn acl_file(data_dir: &Spanned<String>, users: Span) -> DerivedSetting {
+    let path = format!("{}/users.acl", data_dir.value.trim_end_matches('/'));
+    setting_from_args("aclfile", [path], Derivation::Users, users)
+}
+
+/// Validated settings by target, directive and arguments. Most nodes derive the same values, so each is validated
+/// once, and shared if its origin is also the same.
+#[derive(Debug, Default)]
+pub(super) struct DerivedCache(HashMap<(Target, &'static str), ByArgs>);
+
+type ByArgs = HashMap<Vec<String>, Arc<Setting>>;
+
+impl DerivedCache {
+    /// Returns `None`, and reports it, if the server would reject the value.
+    fn setting(
+        &mut self,
+        derived: &DerivedSetting,
+        context: ConfigContext<'_>,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<Arc<Setting>> {
+        let origin = Origin::Derived(derived.derivation, derived.span);
+        let DerivedValue::Args(args) = &derived.value else {
+            return validate(derived, context, diagnostics).map(Arc::new);
+        };
+        let by_args = self.0.entry((*context.target, derived.name)).or_default();
+        match by_args.get(args) {
+            Some(cached) if cached.origin == origin => Some(cached.clone()),
+            Some(cached) => Some(Arc::new(Setting { origin, ..(**cached).clone() })),
+            None => {
+                let setting = Arc::new(validate(derived, context, diagnostics)?);
+                by_args.insert(args.clone(), setting.clone());
+                Some(setting)
+            }
+        }
+    }
+}
+
+/// Adds derived settings. An explicit value for the same directive must be equal or use `{ override = … }`.
+/// `explicit` is ordered by precedence, highest first.
+pub(super) fn add(
+    lowering: &mut Lowering<'_>,
+    merged: &mut MergedConfig,
+    explicit: &[&MergedConfig],
+    derived: Vec<DerivedSetting>,
+
+    context: ConfigContext<'_>,
+) {
+    let Lowering { derived_cache: cache, diagnostics, .. } = lowering;
+    for derived in derived {
+        let Some(setting) = cache.setting(&derived, context, diagnostics) else { continue };
+        add_setting(merged, explicit, setting, derived.is_default, context, diagnostics);
+    }
+}
+
+/// Adds one derived setting; see [`add`].
+pub(super) fn add_setting(
+    merged: &mut MergedConfig,
+    explicit: &[&MergedConfig],
+    setting: Arc<Setting>,
+    is_default: bool,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    let name = &setting.name;
+    if explicit.iter().any(|layer| layer.invalid_settings.contains(name)) {
+        return;
+    }
+    let forced = explicit.iter().any(|layer| layer.forced_settings.contains(name));
+    match explicit.iter().find_map(|layer| layer.settings.get(name)) {
+        Some(written) if forced || written.value == setting.value => return,
+        // Keep the derived value, so that nothing else is reported about the manual one.
+        Some(written) => diagnostics.extend(conflict(written, &setting, context)),
+        None => {}
+    }
+    if is_default {
+        merged.settings.remove(name);
+    } else {
+        merged.settings.set_shared(setting);
+    }
+}
+
+/// A derived setting of Sentinel or memcached.
+pub(super) fn setting_from_text(name: &str, value: String, derivation: Derivation, span: Span) -> Setting {
+    Setting {
+        name: name.to_owned(),
+        directive: None,
+        value: SettingValue::Lines(vec![vec![value]]),
+        origin: Origin::Derived(derivation, span),
+        value_span: None,
+        overridden: Vec::new(),
+    }
+}
+
+/// Reports TLS enabled under `config` instead of with a `tls` table, and marks those settings as invalid. Settings
+/// with `{ override = … }` are exempt.
+pub(super) fn check_explicit_tls(
+    explicit: &mut MergedConfig,
+    context: ConfigContext<'_>,
+) -> Option<Diagnostic> {
+    let is_on = |setting: &Setting| match &setting.value {
+        SettingValue::Value(Value::Integer(port)) => *port != 0,
+        value => *value == SettingValue::Value(Value::Bool(true)),
+    };
+    let written: Vec<(String, Span)> = ["tls-port", "tls-replication", "tls-cluster"]
+        .into_iter()
+        .filter_map(|name| explicit.settings.get(name))
+        .filter(|setting| is_on(setting) && !explicit.forced_settings.contains(&setting.name))
+        .filter_map(|setting| Some((setting.name.clone(), setting.origin.span()?)))
+        .collect();
+    let ((name, span), others) = written.split_first()?;
+    let title = format!("`{name}` follows from the `tls` table, and `{}` has none", context.owner);
+    let mut diagnostic = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
+        .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }`, and remove the line; `port = …` in it opens a TLS port beside the plain one")
+        .help("or insist on it with `{ override = … }`")
+        .note("the port that sentinels watch and the links of the bootstrap script follow the table: they would not speak TLS")
+        .owned_by(context.owner);
+    for (name, span) in others {
+        diagnostic = diagnostic.related(*span, format!("`{name}` follows from it too"));
+    }
+    explicit.invalid_settings.extend(written.into_iter().map(|(name, _)| name));
+    Some(diagnostic)
+}
+
+fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) -> Option<Diagnostic> {
+    let Origin::Derived(derivation, source_span) = derived.origin else { return None };
+    let value = match &derived.value {
+        SettingValue::Secret(_) => "another secret".to_owned(),
+        value => format!("`{value}`"),
+    };
+    let title = format!("`{}` follows from {derivation}: it is {value}", written.name);
+    Some(
+        Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(source_span), title)
+            .related(source_span, "it follows from this")
+            .help("remove the line, or insist on it with `{ override = … }`")
+            .owned_by(context.owner),
+    )
+}
+
+fn validate(
+    derived: &DerivedSetting,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<Setting> {
+    let target = context.target;
+    let directive = catalog::directive(target, derived.name)?;
+    if let Err(diagnostic) = check_derived_available(directive, derived.span, context) {
+        diagnostics.push(*diagnostic);
+        return None;
+    }
+    let facts = newest_facts(directive, target)?;
+    let value = match &derived.value {
+        DerivedValue::Secret(secret) => SettingValue::Secret(secret.clone()),
+        DerivedValue::Args(args) => {
+            let line: Vec<&[u8]> = args.iter().map(String::as_bytes).collect();
+            let folded = combine_lines(directive, &[line], target);
+            if let Some((_, reason)) =
+                folded.validations.first().and_then(|validation| validation.rejection())
+            {
+                let title = format!("`{}` would be `{}`: {reason}", facts.name, args.join(" "));
+                diagnostics.push(
+                    Diagnostic::new(builtin::INVALID_VALUE, derived.span, title)
+                        .note(format!("the value follows from {}", derived.derivation))
+                        .owned_by(context.owner),
+                );
+                return None;
+            }
+            SettingValue::Value(folded.values.into_iter().next_back()?)
+        }
+    };
+    Some(Setting {
+        name: facts.name.to_owned(),
+        directive: Some(directive),
+        value,
+        origin: Origin::Derived(derived.derivation, derived.span),
+        value_span: None,
+        overridden: Vec::new(),
+    })
+}
+
+#[cfg(test)]
+mod tests;

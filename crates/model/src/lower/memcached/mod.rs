@@ -1,0 +1,153 @@
+//! Deployments of memcached: typed options by name, and options derived from host and port.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
+use cachewright_servers::catalog::Engine;
+
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
+use super::redis::profile_configs;
+use super::service::service;
+use super::target::target;
+use super::{Lowering, derived, memcached_option};
+use crate::origin::Derivation;
+use crate::settings::Setting;
+use crate::spec::MemcachedSpec;
+use crate::topology::{Host, Memcached, Node};
+
+const DEFAULT_PORT: u16 = 11211;
+
+/// Lowers every deployment whose version is known.
+pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Memcached> {
+    let spec = lowering.spec;
+    let mut all: Vec<Memcached> = spec
+        .memcached
+        .iter()
+        .filter_map(|(name, record)| deployment(lowering, name, &record.value))
+        .collect();
+    all.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    all
+}
+
+fn deployment(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &MemcachedSpec,
+) -> Option<Memcached> {
+    if spec.hosts.is_none() {
+        lowering.report_missing_hosts("memcached", name);
+    }
+    // Look up names even if the version is unknown, so that their hosts count as used.
+    let bare_nodes = spec.hosts.as_ref().map(|hosts| {
+        report_no_hosts(lowering, name, hosts);
+        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
+        let complete = bare_nodes.len() == hosts.value.len();
+        (bare_nodes, complete)
+    });
+    let profiles = profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value));
+    let version = spec.version?;
+    let build = spec.build.as_ref().map(|build| &build.value);
+    let target = target(Engine::Memcached, version, build, &lowering.facts, lowering.diagnostics)?;
+    let (bare_nodes, complete) = bare_nodes?;
+    let context = ConfigContext {
+        owner: name.into(),
+        target: &target,
+        version_span: version.span,
+        sources: lowering.sources,
+        scope: ConfigScope::Memcached,
+    };
+    let mut shared = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
+    if let Some(config) = &spec.config {
+        merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
+    }
+    let mut invalid = shared.invalid_settings.clone();
+    let mut misread = BTreeSet::new();
+    let mut nodes = Vec::new();
+    for bare in &bare_nodes {
+        let mut explicit = shared.clone();
+        if let Some(node_spec) = spec.nodes.get(&bare.id.0) {
+            if let Some(config) = &node_spec.config {
+                merge_config(&mut explicit, None, ConfigLevel::Node, config, context, lowering.diagnostics);
+            }
+            if let Some(dir) = &node_spec.data_dir {
+                lowering.diagnostics.push(no_data_dir(dir.span, context));
+            }
+        }
+        let mut merged = explicit.clone();
+        let derived = (!lowering.is_imported).then(|| derived(bare, &lowering.hosts[bare.host.0]));
+        for setting in derived.into_iter().flatten() {
+            derived::add_setting(
+                &mut merged,
+                &[&explicit],
+                setting.into(),
+                false,
+                context,
+                lowering.diagnostics,
+            );
+        }
+        memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
+        invalid.extend(merged.invalid_settings);
+        misread.extend(merged.misread_options.into_keys());
+        let port = merged.settings.get("port").and_then(|port| port.first_arg()?.parse().ok());
+        nodes.push(Node {
+            id: bare.id.clone(),
+            host: bare.host,
+            span: bare.span,
+            port: port.unwrap_or(bare.port),
+            overrides: merged.settings,
+        });
+    }
+    if complete {
+        let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
+    }
+    let mut service = service(Engine::Memcached, name, spec.service.as_ref(), spec.install_dir.as_ref());
+    let declared = spec.service.as_ref();
+    if declared.is_none_or(|declared| declared.user.is_none())
+        && let Some(user) = common_user(&nodes)
+    {
+        service.user = user;
+        service.group = declared.and_then(|declared| Some(declared.group.as_ref()?.value.0.clone()));
+    }
+    Some(Memcached {
+        name: name.clone(),
+        service,
+        target,
+        version_span: version.span,
+        nodes,
+        spec: Arc::new(spec.clone()),
+        invalid_settings: invalid,
+        misread_options: misread,
+    })
+}
+
+/// The `user` option, if all nodes agree on it. The service then runs as this user.
+fn common_user(nodes: &[Node]) -> Option<String> {
+    let user = |node: &Node| node.overrides.get("user")?.first_arg().map(str::to_owned);
+    let first = user(nodes.first()?)?;
+    nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
+}
+
+fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
+    Diagnostic::new(builtin::MISPLACED_KEY, span, "memcached has no data folder")
+        .help("remove `data-dir`; for storage on disk, use `ext_path` under `config`")
+        .owned_by(context.owner)
+}
+
+/// The options derived from the host's address and the node's port.
+fn derived(bare: &BareNode, host: &Host) -> Vec<Setting> {
+    // Without brackets, memcached reads an IPv6 address as a host and a port.
+    let address = match host.ip() {
+        Some(std::net::IpAddr::V6(ip)) => format!("[{ip}]"),
+        _ => host.address.value.clone(),
+    };
+    let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
+    let listen = derived::setting_from_text("listen", listen, Derivation::HostAddress, host.address.span);
+    let port = derived::setting_from_text("port", bare.port.to_string(), Derivation::Port, bare.port_span);
+    if host.platform.has_containers() { vec![port] } else { vec![listen, port] }
+}

@@ -1,0 +1,197 @@
+//! Options of memcached: looks them up, reads their values, and checks whether they work together.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_servers::catalog::memcached;
+use cachewright_servers::catalog::memcached::{MemcachedOption, OptionValue};
+use cachewright_servers::value::{Misread, SpecValue, option_conflicts, validate_option};
+
+use super::config::{ConfigContext, MergedConfig};
+use super::resolve::{ResolvedName, check_available, report_unknown};
+use super::setting::RawSetting;
+
+/// Looks up an option. If it cannot be used, reports why and returns the name to mark as invalid in `Err`.
+pub(super) fn resolve(
+    name: &Spanned<String>,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Result<ResolvedName, String> {
+    let without_dashes = name.value.trim_start_matches('-');
+    let diagnostic = match memcached::option(name) {
+        Some(definition) if matches!(value_kind(definition), Some(OptionValue::Action { .. })) => {
+            not_a_setting(definition, name)
+        }
+        Some(definition) => match check_available(definition, name, context) {
+            Ok(_) => return Ok(ResolvedName::MemcachedOption(definition)),
+            Err(diagnostic) => *diagnostic,
+        },
+        None => {
+            let mut letters = without_dashes.chars();
+            let short =
+                letters.next().filter(|_| letters.next().is_none()).and_then(memcached::option_by_short_flag);
+            let Some(definition) = short.or_else(|| memcached::option(without_dashes)) else {
+                let similar = memcached::suggest(context.target.versions, name);
+                return report_unknown(name, &similar, context, diagnostics);
+            };
+            let title = format!("write memcached options with their long names, not `{}`", name.value);
+            Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title)
+                .help(format!("write `{}`", definition.name))
+                .fix(name.span, definition.name)
+        }
+    };
+    diagnostics.push(diagnostic.owned_by(context.owner));
+    Err(name.value.clone())
+}
+
+fn value_kind(definition: &MemcachedOption) -> Option<OptionValue> {
+    definition.revisions.last().map(|facts| facts.value)
+}
+
+fn not_a_setting(definition: &MemcachedOption, name: &Spanned<String>) -> Diagnostic {
+    if definition.name == "extended" {
+        return Diagnostic::new(
+            builtin::UNKNOWN_DIRECTIVE,
+            name.span,
+            "`extended` is only a container for other options",
+        )
+        .help("write these options directly, by name");
+    }
+    let title = format!("`{}` is not a setting: memcached prints something and exits", definition.name);
+    Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title).help("remove it")
+}
+
+/// The canonical arguments of each occurrence of the option, and the span of a value that memcached would
+/// misinterpret. Returns `None` after reporting an invalid value.
+pub(super) fn lines(
+    raw: &RawSetting<'_>,
+    option: &'static MemcachedOption,
+    written: &SpecValue<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<(Vec<Vec<String>>, Option<Span>)> {
+    let (mut lines, mut misread_span) = (Vec::new(), None);
+    let unit = match value_kind(option) {
+        Some(OptionValue::Atoi(numeric) | OptionValue::Strtol(numeric) | OptionValue::Strtoul(numeric)) => {
+            Some(numeric.unit)
+        }
+        _ => None,
+    };
+    let is_switch =
+        matches!(value_kind(option), Some(OptionValue::Switch | OptionValue::Ignored { takes_value: false }));
+    for text in arguments(raw, option, written, diagnostics)? {
+        let validation = validate_option(option, text.as_deref(), raw.context.target);
+        let span = raw.node.span;
+        if raw.report_rejection(&validation, span, None, diagnostics) {
+            return None;
+        }
+        let value = validation.value().map(ToString::to_string);
+        if validation.misread() == Some(Misread::Ignored) {
+            let (name, span) = (&raw.name.value, raw.name.span);
+            let title = format!("memcached accepts `{name}` and ignores it");
+            let diagnostic = Diagnostic::new(builtin::IGNORED_DIRECTIVE, span, title).help("remove it");
+            diagnostics.push(diagnostic.fix_by_removing(span).owned_by(raw.context.owner));
+            misread_span = Some(span);
+        } else {
+            let note = value.as_ref().map(|value| format!("it would use `{value}`"));
+            misread_span = raw.report_misread(&validation, span, unit, note, diagnostics).or(misread_span);
+        }
+        lines.push(value.into_iter().filter(|_| !is_switch).collect());
+    }
+    Some((lines, misread_span))
+}
+
+/// The argument of each occurrence of the option; `None` for a flag.
+fn arguments(
+    raw: &RawSetting<'_>,
+    option: &'static MemcachedOption,
+    written: &SpecValue<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<Vec<Option<String>>> {
+    let facts = option.revisions_in(raw.context.target.versions).last()?;
+    let scalar = |value: &SpecValue<'_>| match value {
+        SpecValue::Text(text) => Some((*text).to_owned()),
+        SpecValue::Integer(number) => Some(number.to_string()),
+        SpecValue::Float(number) => Some(number.to_string()),
+        SpecValue::Bool(_) | SpecValue::List(_) => None,
+    };
+    let occurrences = match (facts.value, written) {
+        (OptionValue::List { separator }, SpecValue::List(items)) => {
+            let arguments: Option<Vec<String>> = items.iter().map(scalar).collect();
+            arguments.map(|arguments| vec![Some(arguments.join(&separator.to_string()))])
+        }
+        (_, SpecValue::List(items)) if option.accumulates => {
+            items.iter().map(|item| scalar(item).map(Some)).collect()
+        }
+        (_, SpecValue::Bool(false)) if !facts.takes_value() || facts.default == Some("off") => {
+            Some(Vec::new())
+        }
+        (OptionValue::Counter, SpecValue::Bool(true)) => Some(vec![Some("1".to_owned())]),
+        (_, SpecValue::Bool(true)) if !facts.takes_value() || facts.without_value.is_some() => {
+            Some(vec![None])
+        }
+        (_, value) => scalar(value).map(|text| vec![Some(text)]),
+    };
+    let switch = !facts.takes_value() && facts.value != OptionValue::Counter;
+    if occurrences.is_none() || (switch && !matches!(written, SpecValue::Bool(_))) {
+        let help = match (switch, facts.value) {
+            (true, _) => "use `true`, or `false` to leave it out",
+            (false, OptionValue::List { .. }) => "use a string or a list of strings",
+            (false, _) => "use one string or number",
+        };
+        diagnostics.push(raw.shape_error(help));
+        return None;
+    }
+    occurrences
+}
+
+pub(super) fn report_conflicts(
+    merged: &MergedConfig,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    if !merged.invalid_settings.is_empty() {
+        return;
+    }
+    report_negations(merged, context, diagnostics);
+    let given: Vec<(&str, &str)> =
+        merged.settings.arguments().map(|(name, value)| (name, value.unwrap_or_default())).collect();
+    let versions = context.target.versions;
+    let mut problems = option_conflicts(&given, versions.first);
+    for problem in option_conflicts(&given, versions.last) {
+        if !problems.iter().any(|other| other.options == problem.options) {
+            problems.push(problem);
+        }
+    }
+    for problem in problems {
+        let mut spans = problem.options.iter().filter_map(|name| merged.settings.get(name)?.origin.span());
+        let span = spans.next().unwrap_or(context.version_span);
+        let mut diagnostic = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, problem.to_string())
+            .note("memcached refuses to start with it");
+        for other in spans.filter(|other| *other != span) {
+            diagnostic = diagnostic.related(other, "set here");
+        }
+        let cause = merged.misread_options.iter().find(|(name, _)| problem.options.contains(&name.as_str()));
+        if let Some((_, cause)) = cause {
+            diagnostic = diagnostic.caused_by(builtin::REINTERPRETED_VALUE, *cause);
+        }
+        diagnostics.push(diagnostic.owned_by(context.owner));
+    }
+}
+
+/// Reports a switch together with its negation: on a command line the later one wins, but a table has no order.
+fn report_negations(merged: &MergedConfig, context: ConfigContext<'_>, diagnostics: &mut Diagnostics) {
+    for option in merged.settings.list() {
+        let facts = memcached::option(&option.name)
+            .and_then(|definition| definition.revisions_in(context.target.versions).last());
+        let Some(negated) = facts.and_then(|facts| facts.negates) else { continue };
+        let (Some(other), Some(span)) = (merged.settings.get(negated), option.origin.span()) else {
+            continue;
+        };
+        let title = format!("`{}` and `{negated}` contradict each other", option.name);
+        let mut diagnostic = Diagnostic::new(builtin::ALIAS_CONTRADICTION, span, title)
+            .help("keep one of them")
+            .note("on a command line, the last one would win, but a table has no order");
+        if let Some(other) = other.origin.span() {
+            diagnostic = diagnostic.related(other, "also set here");
+        }
+        diagnostics.push(diagnostic.owned_by(context.owner));
+    }
+}

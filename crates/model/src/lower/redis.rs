@@ -1,0 +1,471 @@
+//! Deployments of Redis and Valkey.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_servers::catalog::managed::ServiceVersion;
+use cachewright_servers::catalog::{Engine, Target, VersionRange};
+use cachewright_servers::value::Value;
+
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
+use super::references::ReferenceKind;
+use super::service::service;
+use super::target::target;
+use super::{Lowering, derived, managed};
+use crate::settings::{SettingValue, Settings};
+use crate::spec::{CredentialsSpec, ObserverSpec, Platform, RedisSpec, Replicas, TopologyKind};
+use crate::topology::{Deployment, Login, Monitor, Node, Tls, Topology};
+use crate::users::{UserInputs, users};
+
+pub(super) const DEFAULT_PORT: u16 = 6379;
+
+/// Lowers every deployment whose engine, version and topology are known.
+pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
+    let spec = lowering.spec;
+    let redis = spec.redis.iter().map(|(name, record)| (Engine::Redis, name, record));
+    let valkey = spec.valkey.iter().map(|(name, record)| (Engine::Valkey, name, record));
+    let mut deployments: Vec<Deployment> = redis
+        .chain(valkey)
+        .filter_map(|(engine, name, record)| deployment(lowering, engine, name, record))
+        .collect();
+    deployments.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    deployments
+}
+
+fn deployment(
+    lowering: &mut Lowering<'_>,
+    engine: Engine,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
+) -> Option<Deployment> {
+    let spec = &record.value;
+    // Look up names even if the version or a host is unknown, so that they count as used.
+    let sentinel_set = spec.sentinel.as_ref().and_then(|sentinel| sentinel.sentinel_set.as_ref());
+    if let Some(set) = sentinel_set {
+        lowering.references.record(ReferenceKind::Sentinels, set);
+    }
+    let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
+    let profiles = profiles(lowering, spec);
+    let build = spec.build.as_ref().map(|build| &build.value);
+    let platform = spec.platform.map_or(Platform::Hosts, |platform| platform.value);
+    let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
+    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
+
+    // Mistakes in settings are reported even if the nodes are unknown.
+    let context = ConfigContext {
+        owner: name.into(),
+        target: &target,
+        version_span: version.span,
+        sources: lowering.sources,
+        scope: ConfigScope::Server,
+    };
+    let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
+    if let Some(config) = &spec.config {
+        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
+    }
+    let (topology, layout) = (spec.topology?, layout?);
+
+    let tls = tls(spec, topology, &target);
+    let replication = spec.replication.as_ref().and_then(login);
+    let observer = spec.observer.as_ref().and_then(observer);
+
+    if needs_tls_table(lowering, name, spec, topology, &target) {
+        lowering.diagnostics.extend(derived::check_explicit_tls(&mut explicit, context));
+    }
+    let sentinel =
+        sentinel_set.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
+    let users = users(
+        &UserInputs {
+            declared_users: &spec.users,
+            keyspaces: &lowering.keyspaces,
+            replication: replication.as_ref(),
+            sentinel_auth: sentinel.as_ref(),
+            observer: observer.as_ref(),
+            samples_keys: spec.observer.as_ref().and_then(|own| own.analyze).is_some_and(|on| on.value),
+            platform,
+            in_cluster: topology.value == TopologyKind::Cluster,
+            has_aof: has_aof(&explicit.settings),
+            target: &target,
+            all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
+            requirepass: explicit.requirepass().as_ref(),
+            deployment: name,
+            sources: lowering.sources,
+        },
+        lowering.diagnostics,
+    );
+    let mut shared = explicit.clone();
+    let mut derived_settings =
+        derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
+    derived_settings.extend(derived::container_defaults(&explicit, spec, topology.value));
+    derived_settings.retain(|setting| {
+        if platform.is_managed() { derived::is_managed_setting(setting) } else { !lowering.is_imported }
+    });
+    derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
+
+    let node_context = NodeContext {
+        spec,
+        topology,
+        tls: tls.as_ref(),
+        name,
+        target: &target,
+        version_span: version.span,
+        explicit: &explicit,
+        first_user_span: derived::first_user_span(&users),
+    };
+    let mut invalid = explicit.invalid_settings.clone();
+    let nodes =
+        layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
+    invalid.extend(lowering.survives_unreadable(name, spec).then(|| "survives".to_owned()));
+    invalid.extend(lowering.replicas_unreadable(name, spec).then(|| "replicas".to_owned()));
+    invalid.extend(lowering.unreadable_auth_key(name, spec));
+    let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
+    if layout.all_nodes_resolved {
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
+    }
+    let mut deployment = Deployment {
+        name: name.clone(),
+        service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
+        target,
+        version_span: version.span,
+        topology: layout.topology,
+        shared_settings: Arc::new(shared.settings),
+        nodes,
+        all_nodes_resolved: layout.all_nodes_resolved,
+        spec_partially_parsed: lowering.has_parse_errors,
+        users,
+        replication,
+        observer,
+        tls,
+        spec: Arc::new(spec.clone()),
+        invalid_settings: invalid,
+        managed: None,
+    };
+    if let Some((service, version)) = platform.service().zip(offered) {
+        managed::lower(lowering, &mut deployment, service, version);
+    }
+    Some(deployment)
+}
+
+/// The version in our catalog, and for a managed service its own name for it. `None` if it is not offered.
+fn catalog_version(
+    platform: Platform,
+    engine: Engine,
+    version: Spanned<VersionRange>,
+    diagnostics: &mut Diagnostics,
+) -> Option<(Spanned<VersionRange>, Option<&'static ServiceVersion>)> {
+    let Some(service) = platform.service() else { return Some((version, None)) };
+    let offered =
+        managed::service_version(service, engine, version).map_err(|error| diagnostics.push(*error)).ok()?;
+    Some((Spanned::new(offered.catalog_version(), version.span), Some(offered)))
+}
+
+fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
+    // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
+    spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
+        has_plain_port: tls.port.is_some(),
+        replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
+        cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
+        span: tls.span,
+    })
+}
+
+/// Whether TLS directives under `config` are an error, because the topology needs a `tls` table and there is none.
+/// Invalid tables and builds without TLS are reported elsewhere.
+fn needs_tls_table(
+    lowering: &Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &RedisSpec,
+    topology: Spanned<TopologyKind>,
+    target: &Target,
+) -> bool {
+    let has_no_table = spec.tls.is_none() && !lowering.has_parse_errors && !lowering.has_raw_key(name, "tls");
+    has_no_table && topology.value != TopologyKind::Standalone && target.build.tls
+}
+
+/// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
+fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
+    match &settings.get("acl-pubsub-default")?.value {
+        SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
+        _ => None,
+    }
+}
+
+fn has_aof(settings: &Settings) -> bool {
+    settings
+        .get("appendonly")
+        .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))
+}
+
+/// The credentials that replicas or sentinels authenticate with; `None` if the password is missing.
+pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
+    Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
+}
+
+/// The user that `cachewright drift` logs in as.
+pub(super) fn observer(credentials: &Spanned<ObserverSpec>) -> Option<Login> {
+    Some(Login { user: Some(credentials.user.clone()?), password: credentials.password.clone()? })
+}
+
+/// The `config` tables of the profiles that a deployment names.
+pub(super) fn profiles<'a>(
+    lowering: &mut Lowering<'a>,
+    spec: &RedisSpec,
+) -> Vec<&'a crate::spec::ConfigTable> {
+    profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value))
+}
+
+/// The `config` tables of profiles by name. Undefined profiles are reported.
+pub(super) fn profile_configs<'a>(
+    lowering: &mut Lowering<'a>,
+    names: &[Spanned<String>],
+) -> Vec<&'a crate::spec::ConfigTable> {
+    let mut configs = Vec::new();
+    let spec = lowering.spec;
+    for name in names {
+        lowering.references.record(ReferenceKind::Profile, name);
+        if let Some(config) = spec.profiles.get(name).and_then(|profile| profile.config.as_ref()) {
+            configs.push(&config.value);
+        }
+    }
+    configs
+}
+
+/// The nodes of a deployment and how they relate.
+pub(super) struct NodeLayout {
+    pub(super) bare_nodes: Vec<BareNode>,
+    pub(super) topology: Topology,
+    /// Whether every listed host is defined.
+    pub(super) all_nodes_resolved: bool,
+}
+
+fn place(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
+    topology: Spanned<TopologyKind>,
+) -> Option<NodeLayout> {
+    report_misplaced_keys(lowering, name, record, topology);
+    let spec = &record.value;
+    let hosts: Vec<Spanned<String>> = match topology.value {
+        TopologyKind::Standalone => {
+            let hosts = require_key(lowering, spec.hosts.as_ref(), "hosts", name, topology)?;
+            report_no_hosts(lowering, name, hosts);
+            hosts.value.clone()
+        }
+        TopologyKind::Cluster => return super::cluster::place(lowering, name, spec, topology),
+        TopologyKind::Replicated | TopologyKind::Sentinel => {
+            let primary =
+                require_key(lowering, spec.initial_primary.as_ref(), "initial-primary", name, topology);
+            let replicas = match &spec.replicas {
+                Some(Spanned { value: Replicas::Hosts(hosts), .. }) => hosts.clone(),
+                Some(Spanned { value: Replicas::PerShard(_), span }) => {
+                    let title = format!("`replicas` of `{}` must be a list of hosts", name.value);
+                    let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
+                    lowering.diagnostics.push(
+                        diagnostic
+                            .help("a number of replicas is for clusters, and for platforms without hosts")
+                            .owned_by(name),
+                    );
+                    return None;
+                }
+                None => Vec::new(),
+            };
+            let mut hosts = vec![primary?.clone()];
+            hosts.extend(replicas);
+            hosts
+        }
+    };
+    let bare_nodes = bare_nodes(lowering, &hosts, spec.port, DEFAULT_PORT, &spec.nodes);
+    let complete = bare_nodes.len() == hosts.len() && !lowering.replicas_unreadable(name, spec);
+    // The initial primary is the first node, so it is unknown if the first host is undefined.
+    let primary_known = complete || lowering.hosts.iter().any(|host| host.name.value == hosts[0].value);
+    let topology = match topology.value {
+        TopologyKind::Replicated if primary_known => Topology::Replicated { primary: 0 },
+        TopologyKind::Sentinel if primary_known => {
+            Topology::Sentinel { primary: 0, monitor: lower_monitor(lowering, name, spec, topology)? }
+        }
+        TopologyKind::Standalone => Topology::Standalone,
+        _ => return None,
+    };
+    Some(NodeLayout { bare_nodes, topology, all_nodes_resolved: complete })
+}
+
+/// Returns `field`, and reports it if it is missing.
+pub(super) fn require_key<'s, T>(
+    lowering: &mut Lowering<'_>,
+    field: Option<&'s Spanned<T>>,
+    key: &str,
+    name: &Spanned<String>,
+    topology: Spanned<TopologyKind>,
+) -> Option<&'s Spanned<T>> {
+    if field.is_none() && !lowering.has_parse_errors && !lowering.has_raw_key(name, key) {
+        let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
+        lowering.diagnostics.push(
+            Diagnostic::new(builtin::MISSING_KEY, name.span, title)
+                .related(topology.span, "the topology is set here")
+                .help(format!("add `{key}`"))
+                .owned_by(name),
+        );
+    }
+    field
+}
+
+/// Reports keys that do not apply to this topology.
+fn report_misplaced_keys(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
+    topology: Spanned<TopologyKind>,
+) {
+    use TopologyKind::{Cluster, Replicated, Sentinel, Standalone};
+
+    let spec = &record.value;
+    let keys: [(&str, Option<Span>, &[TopologyKind]); 7] = [
+        ("count", spec.count.map(|f| f.span), &[Standalone]),
+        ("hosts", spec.hosts.as_ref().map(|f| f.span), &[Standalone, Cluster]),
+        ("initial-primary", spec.initial_primary.as_ref().map(|f| f.span), &[Replicated, Sentinel]),
+        ("replicas", spec.replicas.as_ref().map(|f| f.span), &[Replicated, Sentinel, Cluster]),
+        ("shards", spec.shards.as_ref().map(|f| f.span), &[Cluster]),
+        ("sentinel", spec.sentinel.as_ref().map(|f| f.span), &[Sentinel]),
+        ("pins", spec.pins.entries().next().map(|f| f.name.span), &[Cluster]),
+    ];
+    for (key, span, topologies) in keys {
+        let Some(span) = span.filter(|_| !topologies.contains(&topology.value)) else { continue };
+        let words: Vec<&str> = topologies.iter().map(|topology| topology.name()).collect();
+        let title = format!("`{key}` has no meaning with `topology = \"{}\"`", topology.value.name());
+        lowering.diagnostics.push(
+            Diagnostic::new(builtin::MISPLACED_KEY, span, title)
+                .related(topology.span, "the topology is set here")
+                .help(format!("remove it: it is only for {}", cachewright_diagnostic::quoted_list(&words)))
+                .owned_by(name),
+        );
+    }
+}
+
+fn lower_monitor(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &RedisSpec,
+    topology: Spanned<TopologyKind>,
+) -> Option<Monitor> {
+    let table = require_key(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
+    let set = table.sentinel_set.clone()?;
+    let master_name = table.master_name.as_ref().unwrap_or(name).value.clone();
+    Some(Monitor { sentinel_set: set, quorum: table.quorum?, master_name, settings: Settings::default() })
+}
+
+/// What the nodes of one deployment share while they are lowered.
+struct NodeContext<'a> {
+    spec: &'a RedisSpec,
+    topology: Spanned<TopologyKind>,
+    tls: Option<&'a Tls>,
+    name: &'a Spanned<String>,
+    target: &'a Target,
+    version_span: Span,
+    explicit: &'a MergedConfig,
+    /// The origin of the first ACL user. If there is one, there is an ACL file.
+    first_user_span: Option<Span>,
+}
+
+/// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
+fn node(
+    lowering: &mut Lowering<'_>,
+    node_context: &NodeContext<'_>,
+    bare: &BareNode,
+    invalid: &mut BTreeSet<String>,
+) -> Node {
+    let NodeContext { spec, topology, tls, name, target, version_span, explicit, first_user_span: users } =
+        *node_context;
+    let context = ConfigContext {
+        owner: name.into(),
+        target,
+        version_span,
+        sources: lowering.sources,
+        scope: ConfigScope::Server,
+    };
+    let node_spec = spec.nodes.get(&bare.id.0);
+    let mut node_explicit = MergedConfig::default();
+    if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
+        merge_config(
+            &mut node_explicit,
+            Some(&explicit.settings),
+            ConfigLevel::Node,
+            config,
+            context,
+            lowering.diagnostics,
+        );
+    }
+    if needs_tls_table(lowering, name, spec, topology, target) {
+        let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
+        lowering.diagnostics.extend(diagnostic);
+    }
+    invalid.extend(node_explicit.invalid_settings.iter().cloned());
+    let host = &lowering.hosts[bare.host.0];
+    let explicit_dir = node_spec.and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
+    let data_dir =
+        explicit_dir.or_else(|| spec.data_dir.as_ref().map(|dir| bare.data_dir(dir, host))).unwrap_or_else(
+            || Spanned::new(format!("/var/lib/{}/{}-{}", target.engine, name.value, bare.port), name.span),
+        );
+    let inputs =
+        derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
+    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+    derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
+    derived_settings.retain(|_| !lowering.is_imported && !host.platform.is_managed());
+    let mut merged = node_explicit.clone();
+    derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
+    Node {
+        id: bare.id.clone(),
+        host: bare.host,
+        span: bare.span,
+        port: bare.port,
+        overrides: merged.settings,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{lower_spec, rule_names};
+
+    fn spec(hosts: &str, more: &str) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
+             [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = {hosts}\n{more}"
+        )
+    }
+
+    #[test]
+    fn invalid_node_settings_are_recorded() {
+        let compiled =
+            lower_spec(&spec("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n"), &[]);
+        let invalid = &compiled.model.unwrap().deployments[0].invalid_settings;
+        assert_eq!(invalid.iter().collect::<Vec<_>>(), ["hz", "save"]);
+    }
+
+    #[test]
+    fn deployments_cannot_use_the_directory_of_a_sentinel_set() {
+        let more = "[redis.sentinels-main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"b\"]\n\
+                    [sentinels.main]\nversion = \"7.2\"\nhosts = [\"b\"]\n";
+        assert_eq!(rule_names(&spec("[\"a\"]", more)), ["duplicate-name", "unused-sentinels"]);
+    }
+
+    #[test]
+    fn deployments_need_a_host() {
+        assert_eq!(rule_names(&spec("[]", "")), ["unused-host", "unused-host", "invalid-field"]);
+    }
+
+    #[test]
+    fn running_out_of_ports_is_reported() {
+        let hosts = format!("[{}\"b\"]", "\"a\", ".repeat(66_000));
+        assert!(rule_names(&spec(&hosts, "")).iter().all(|rule| *rule == "invalid-field"));
+    }
+
+    #[test]
+    fn a_password_in_a_user_line_is_a_literal_secret() {
+        let user = |rules: &str| rule_names(&spec("[\"a\", \"b\"]", &format!("config.user = {rules}\n")));
+        assert_eq!(user("\"app on >hunter2 ~* +@all\""), ["literal-secret"]);
+        assert_eq!(user("[\"app on ~*\", \"b off <hunter2\"]"), ["literal-secret"]);
+        assert_eq!(user("\"app off ~* +@all\""), [""; 0]);
+    }
+}

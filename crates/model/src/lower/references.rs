@@ -1,0 +1,171 @@
+//! Tracks references to hosts, profiles and sentinel sets. Undefined names are reported once each at the end, together
+//! with unused declarations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Rule, Span, Spanned, builtin, closest_match, quoted_list,
+};
+use strum::IntoEnumIterator as _;
+
+use super::Lowering;
+use crate::spec::{Spec, literal_secret_error, literal_secrets};
+
+/// Longer lists of alternatives would make the message hard to read.
+pub(super) const MAX_LISTED_NAMES: usize = 12;
+/// How many further uses of an undefined name are shown.
+const MAX_RELATED_SPANS: usize = 3;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::EnumIter)]
+#[strum(serialize_all = "lowercase")]
+pub(super) enum ReferenceKind {
+    Host,
+    Profile,
+    #[strum(to_string = "set of sentinels")]
+    Sentinels,
+}
+
+impl ReferenceKind {
+    fn table(self) -> &'static str {
+        match self {
+            ReferenceKind::Host => "[hosts]",
+            ReferenceKind::Profile => "[profiles]",
+            ReferenceKind::Sentinels => "[sentinels]",
+        }
+    }
+
+    fn undefined_rule(self) -> &'static Rule {
+        match self {
+            ReferenceKind::Host => builtin::UNDEFINED_HOST,
+            ReferenceKind::Profile => builtin::UNDEFINED_PROFILE,
+            ReferenceKind::Sentinels => builtin::UNDEFINED_SENTINELS,
+        }
+    }
+
+    fn unused_rule(self) -> &'static Rule {
+        match self {
+            ReferenceKind::Host => builtin::UNUSED_HOST,
+            ReferenceKind::Profile => builtin::UNUSED_PROFILE,
+            ReferenceKind::Sentinels => builtin::UNUSED_SENTINELS,
+        }
+    }
+
+    fn declared_names(self, spec: &Spec) -> BTreeMap<&str, Span> {
+        fn names<T>(records: &crate::spec::NameMap<T>) -> BTreeMap<&str, Span> {
+            records.entries().map(|entry| (entry.name.value.as_str(), entry.name.span)).collect()
+        }
+        match self {
+            ReferenceKind::Host => names(&spec.hosts),
+            ReferenceKind::Profile => names(&spec.profiles),
+            ReferenceKind::Sentinels => names(&spec.sentinels),
+        }
+    }
+}
+
+/// The spans of all references seen so far.
+#[derive(Debug, Default)]
+pub(super) struct References {
+    spans: BTreeMap<(ReferenceKind, String), BTreeSet<Span>>,
+}
+
+impl References {
+    pub(super) fn record(&mut self, kind: ReferenceKind, name: &Spanned<String>) {
+        self.spans.entry((kind, name.value.clone())).or_default().insert(name.span);
+    }
+
+    /// Reports undefined names and, if `all_references_seen`, unused declarations. A typo makes one name undefined and
+    /// another one unused. It is reported once, at its first use.
+    pub(super) fn report(&self, spec: &Spec, all_references_seen: bool, diagnostics: &mut Diagnostics) {
+        for kind in ReferenceKind::iter() {
+            let declared = kind.declared_names(spec);
+            let mut unused: BTreeMap<&str, Span> = declared
+                .iter()
+                .filter(|(name, _)| !self.spans.contains_key(&(kind, (**name).to_owned())))
+                .map(|(name, span)| (*name, *span))
+                .collect();
+            for ((_, name), spans) in self.spans.iter().filter(|((other, _), _)| *other == kind) {
+                if !declared.contains_key(name.as_str()) {
+                    diagnostics.extend(undefined_name_diagnostic(kind, name, spans, &declared, &mut unused));
+                }
+            }
+            if kind == ReferenceKind::Profile {
+                diagnostics.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
+            }
+            for (name, span) in unused.into_iter().filter(|_| all_references_seen) {
+                let title = format!("nothing uses the {kind} `{name}`");
+                diagnostics
+                    .push(Diagnostic::new(kind.unused_rule(), span, title).help("use it or remove it"));
+            }
+        }
+    }
+}
+
+impl Lowering<'_> {
+    /// Whether a deployment is declared. Reports it if not.
+    pub(super) fn check_deployment_declared(&mut self, name: &Spanned<String>) -> bool {
+        let spec = self.spec;
+        let mut known: Vec<&str> =
+            spec.redis.names().chain(spec.valkey.names()).chain(spec.memcached.names()).collect();
+        known.sort_unstable();
+        let is_known = known.contains(&name.as_str());
+        if !is_known && !self.has_parse_errors {
+            let title = format!("`{}` is not a declared deployment", name.escape_debug());
+            let help = match closest_match(name, known.iter().copied()) {
+                _ if spec.sentinels.declares(name) => {
+                    "it is a set of sentinels: artifacts select those with `engines = [\"sentinel\"]`"
+                        .to_owned()
+                }
+                Some(similar) => format!("did you mean `{similar}`?"),
+                None if known.is_empty() => "the spec has no deployment".to_owned(),
+                None => format!("the deployments are {}", quoted_list(&known)),
+            };
+            self.diagnostics
+                .push(Diagnostic::new(builtin::UNDEFINED_DEPLOYMENT, name.span, title).help(help));
+        }
+        is_known
+    }
+}
+
+/// Reports literal secrets in an unused profile, whose settings are not otherwise validated.
+fn literal_secrets_in_profile(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
+    let config = spec.profiles.get(profile).and_then(|profile| profile.config.as_ref());
+    let entries = config.map_or(&[][..], |config| &config.value.entries);
+    let secrets = entries.iter().flat_map(|entry| literal_secrets(&entry.name.value, &entry.value));
+    secrets.map(|span| literal_secret_error(Spanned::new("a password", span))).collect()
+}
+
+fn undefined_name_diagnostic(
+    kind: ReferenceKind,
+    name: &str,
+    spans: &BTreeSet<Span>,
+    declared: &BTreeMap<&str, Span>,
+    unused: &mut BTreeMap<&str, Span>,
+) -> Option<Diagnostic> {
+    let (first, others) = (spans.first()?, spans.iter().skip(1));
+    let title = format!("`{name}` is not a declared {kind}");
+    let mut diagnostic = Diagnostic::new(kind.undefined_rule(), *first, title);
+    for other in others.take(MAX_RELATED_SPANS) {
+        diagnostic = diagnostic.related(*other, "also used here");
+    }
+    if let Some(intended) = closest_match(name, unused.keys().copied())
+        && let Some(span) = unused.remove(intended)
+    {
+        let label = format!("`{intended}` is declared here but not used");
+        return Some(diagnostic.related(span, label).help(format!("did you mean `{intended}`?")));
+    }
+    let known: Vec<&str> = declared.keys().copied().collect();
+    Some(match closest_match(name, known.iter().copied()) {
+        Some(similar) => {
+            let declare = format!("declare it under {}", kind.table());
+            diagnostic.help(format!("did you mean `{similar}`? If not, {declare}"))
+        }
+        None if known.is_empty() || known.len() > MAX_LISTED_NAMES => {
+            diagnostic.help(format!("declare it under {}", kind.table()))
+        }
+        None => diagnostic.help(format!(
+            "declare it under {}, or use one of {}",
+            kind.table(),
+            quoted_list(&known)
+        )),
+    })
+}

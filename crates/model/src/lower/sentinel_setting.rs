@@ -1,0 +1,177 @@
+//! Resolves `sentinel …` directives, and checks that Sentinel can parse and rewrite their values. `directive.rs`
+//! handles the redis.conf directives in sentinel.conf.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::sentinel::{
+    SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
+};
+use cachewright_servers::catalog::{SettingOwner, ValueUnit, closest_names, sentinel};
+use cachewright_servers::value::{
+    HostnamePolicy, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
+};
+
+use super::config::ConfigContext;
+use super::resolve::{ResolvedName, check_available, check_old_name, report_unknown};
+use super::setting::RawSetting;
+
+/// Whether a `config` key of a sentinel set is a `sentinel …` directive rather than a redis.conf directive. An unknown
+/// name is treated as a `sentinel …` directive if it looks like a misspelling of one, or if the version is unknown and
+/// no redis.conf directive resembles it.
+pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> bool {
+    let target = context.target;
+    if catalog::directive(target, name).is_some() {
+        return false;
+    }
+    let globals =
+        sentinel::directives(target).iter().filter(|directive| directive.scope == SentinelScope::Global);
+    sentinel::directive(target, name).is_some()
+        || !closest_names(name, globals.map(|directive| directive.name)).is_empty()
+        || (target.is_newer_than_catalog() && catalog::suggest(target, target.versions, name).is_empty())
+}
+
+/// Looks up a `sentinel …` directive. On failure, reports why and returns the name to mark as invalid.
+pub(super) fn resolve(
+    name: &Spanned<String>,
+    set: &str,
+    scope: SentinelScope,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Result<ResolvedName, String> {
+    let target = context.target;
+    let is_server_directive = scope == SentinelScope::Primary && catalog::directive(target, name).is_some();
+    let Some(directive) = sentinel::directive(target, name) else {
+        if is_server_directive {
+            diagnostics.push(wrong_scope(SentinelScope::Global, name, set).owned_by(context.owner));
+            return Err(name.value.clone());
+        }
+        return report_unknown(name, &similar_names(name, scope, context), context, diagnostics);
+    };
+    let (invalid, diagnostic) = if directive.scope != scope {
+        (directive.name, wrong_scope(directive.scope, name, set))
+    } else if let Some(diagnostic) = check_settable(directive, name) {
+        (directive.name, diagnostic)
+    } else {
+        match check_available(directive, name, context) {
+            Ok(facts) => {
+                diagnostics
+                    .extend(check_old_name(facts, name).map(|diagnostic| diagnostic.owned_by(context.owner)));
+                return Ok(ResolvedName::Sentinel(directive, facts));
+            }
+            Err(diagnostic) => (directive.name, *diagnostic),
+        }
+    };
+    diagnostics.push(diagnostic.owned_by(context.owner));
+    Err(invalid.to_owned())
+}
+
+/// Suggestions for a misspelled name.
+fn similar_names(name: &str, scope: SentinelScope, context: ConfigContext<'_>) -> Vec<&'static str> {
+    let candidates = sentinel::directives(context.target)
+        .iter()
+        .filter(|directive| directive.scope == scope && directive.owner != SettingOwner::Server)
+        .filter_map(|directive| directive.revisions_in(context.target.versions).last())
+        .map(|facts| facts.name);
+    closest_names(name, candidates)
+}
+
+/// Reports a setting in the wrong table. `scope` is where it belongs.
+fn wrong_scope(scope: SentinelScope, name: &Spanned<String>, set: &str) -> Diagnostic {
+    let (title, help) = match scope {
+        SentinelScope::Global => (
+            format!("`{}` is a setting of a whole sentinel, not of one deployment", name.value),
+            format!("write it under `[sentinels.{set}.config]`"),
+        ),
+        SentinelScope::Primary => (
+            format!("`{}` is set for each watched deployment", name.value),
+            format!("set it in the deployment: `sentinel = {{ set = \"{set}\", {} = … }}`", name.value),
+        ),
+    };
+    Diagnostic::new(builtin::MISPLACED_KEY, name.span, title).help(help)
+}
+
+/// Reports settings that Sentinel writes itself or that follow from the topology.
+fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Option<Diagnostic> {
+    let diagnostic = |help, note| {
+        let title = format!("`{}` cannot be set by hand", name.value);
+        Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, title).help(help).note(note)
+    };
+    match directive.owner {
+        SettingOwner::Server => Some(diagnostic(
+            "remove it",
+            "sentinels find it out and write it to their files; a fixed value would reset it",
+        )),
+        _ if directive.name == "monitor" => Some(diagnostic(
+            "set `initial-primary` in the deployment, and `quorum` in its `sentinel` table",
+            "the line follows from the deployment's name, its first primary and the quorum",
+        )),
+        _ => None,
+    }
+}
+
+/// The arguments of each line as Sentinel parses them. Returns `None` after reporting an invalid value.
+pub(super) fn parse_lines(
+    raw: &RawSetting<'_>,
+    directive: &'static SentinelDirective,
+    facts: &'static SentinelFacts,
+    written: &SpecValue<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<Vec<Vec<String>>> {
+    let lines = raw.check_shape(to_sentinel_lines(facts, written), diagnostics)?;
+    let unit = facts.args.first().and_then(|arg| match arg.kind {
+        SentinelArgKind::Atoi(numeric) => Some(numeric.unit),
+        _ => None,
+    });
+    let mut parsed_lines: Vec<Vec<String>> = Vec::new();
+    for (index, args) in lines.iter().enumerate() {
+        let span = raw.line_span(index, lines.len());
+        let validation = validate_sentinel(directive, args, HostnamePolicy::Resolved, raw.context.target);
+        if raw.report_rejection(&validation, span, None, diagnostics) {
+            return None;
+        }
+        let Some(Value::Args(canonical)) = validation.value() else { return None };
+        let line: Vec<String> =
+            canonical.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+        let milliseconds = if unit == Some(ValueUnit::Milliseconds) { " milliseconds" } else { "" };
+        let note = match validation.misread() {
+            Some(Misread::LineIgnored) => "an empty string does not change the value".to_owned(),
+            _ => format!("it would use {}{milliseconds}", line.join(" ")),
+        };
+        raw.report_misread(&validation, span, unit, Some(note), diagnostics);
+        if let Err((index, error)) = check_sentinel_rewrite(facts, canonical, raw.context.target) {
+            if raw.report_placeholder(diagnostics) {
+                return None;
+            }
+            let argument = facts.args.get(index).map_or("", |arg| arg.name);
+            let name = &raw.name.value;
+            let title = format!("sentinel.conf cannot hold this {argument} of `{name}`: it {}", error.reason);
+            diagnostics.push(
+                Diagnostic::new(builtin::UNREPRESENTABLE, span, title)
+                    .help("use a text without spaces, quotes and line breaks")
+                    .note("Sentinel rewrites its file without quotes, and would then refuse to start")
+                    .owned_by(raw.context.owner),
+            );
+            return None;
+        }
+        if facts.repeat == SentinelRepeat::Accumulate {
+            let same = |other: &Vec<String>| other[0].eq_ignore_ascii_case(&line[0]);
+            if let Some(first) = parsed_lines.iter().position(same) {
+                let first = raw.line_span(first, lines.len());
+                diagnostics.push(renamed_twice(raw, &line[0], [span, first]));
+                return None;
+            }
+        }
+        parsed_lines.push(line);
+    }
+    Some(parsed_lines)
+}
+
+/// Sentinel refuses to rename one command twice; the comparison is case-insensitive.
+fn renamed_twice(raw: &RawSetting<'_>, command: &str, [span, first]: [Span; 2]) -> Diagnostic {
+    let title = format!("`{}` renames `{command}` twice", raw.name.value);
+    Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title)
+        .related(first, "also renamed here")
+        .help("keep one of them")
+        .note("Sentinel refuses to start with both")
+        .owned_by(raw.context.owner)
+}

@@ -1,0 +1,412 @@
+//! Lowers sentinel sets, and their settings for each deployment that they monitor.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
+use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
+use cachewright_servers::catalog::{Engine, Target};
+
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
+use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
+use super::redis::{login, observer};
+use super::service::service;
+use super::target::target;
+use super::{Lowering, derived, sentinel_setting};
+use crate::origin::Derivation;
+use crate::settings::Settings;
+use crate::spec::{ConfigTable, SentinelsSpec};
+use crate::topology::{Deployment, Host, Login, Sentinel, SentinelSet, Tls, Topology, User};
+use crate::users::sentinel_users;
+
+const DEFAULT_PORT: u16 = 26379;
+
+/// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
+pub(super) fn lower_sentinel_sets(
+    lowering: &mut Lowering<'_>,
+    deployments: &mut [Deployment],
+) -> Vec<SentinelSet> {
+    let spec = lowering.spec;
+    let mut sets: Vec<SentinelSet> = spec
+        .sentinels
+        .iter()
+        .filter_map(|(name, record)| {
+            let set = lower_sentinel_set(lowering, name, &record.value, deployments)?;
+            monitored_by(deployments, &name.value).for_each(|monitored| {
+                lower_monitor_settings(lowering, &set, monitored);
+            });
+            Some(set)
+        })
+        .collect();
+    sets.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    sets
+}
+
+fn monitored_by<'d>(
+    deployments: &'d mut [Deployment],
+    set: &str,
+) -> impl Iterator<Item = &'d mut Deployment> {
+    deployments.iter_mut().filter(move |deployment| is_monitored_by(deployment, set))
+}
+
+fn is_monitored_by(deployment: &Deployment, set: &str) -> bool {
+    matches!(&deployment.topology, Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set)
+}
+
+fn lower_sentinel_set(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &SentinelsSpec,
+    deployments: &[Deployment],
+) -> Option<SentinelSet> {
+    if spec.hosts.is_none() {
+        lowering.report_missing_hosts("sentinels", name);
+    }
+    // Look up hosts even if the version is unknown, so that they count as used.
+    let bare_nodes = spec.hosts.as_ref().map(|hosts| {
+        report_no_hosts(lowering, name, hosts);
+        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
+        let all_hosts_resolved = bare_nodes.len() == hosts.value.len();
+        (bare_nodes, all_hosts_resolved)
+    });
+    let version = spec.version?;
+    let engine = spec.engine.map_or_else(|| default_engine(deployments, name), |engine| engine.value.into());
+    let build = spec.build.as_ref().map(|build| &build.value);
+    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
+    let (bare_nodes, all_hosts_resolved) = bare_nodes?;
+    let context = ConfigContext {
+        owner: Owner::Sentinels(name),
+        target: &target,
+        version_span: version.span,
+        sources: lowering.sources,
+        scope: ConfigScope::Server,
+    };
+    let sentinel_context =
+        ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
+    let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
+        has_plain_port: tls.port.is_some(),
+        replication: tls
+            .replication
+            // Without a plain port, sentinels must use TLS to reach each other.
+            .map_or_else(|| tls.port.is_none() || requires_tls(deployments, name), |flag| flag.value),
+        cluster_bus: false,
+        span: tls.span,
+    });
+
+    let mut explicit = MergedConfig::default();
+    let mut global = MergedConfig::default();
+    if let Some(config) = &spec.config {
+        let (sentinel_config, server_config) = split_config(&config.value, context);
+        let level = ConfigLevel::Deployment;
+        merge_config(&mut explicit, None, level, &server_config, context, lowering.diagnostics);
+        merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.diagnostics);
+    }
+    if !lowering.is_imported {
+        enable_hostnames(lowering, &mut global, deployments, sentinel_context);
+    }
+
+    let observer = spec.observer.as_ref().and_then(observer);
+    let users = lower_users(lowering, observer.as_ref(), spec, &explicit, context);
+    let mut shared = explicit.clone();
+    derived::add(lowering, &mut shared, &[&explicit], derived_tls_settings(spec, tls.as_ref()), context);
+    let node_context = SentinelSetContext {
+        spec,
+        name,
+        context,
+        tls: tls.as_ref(),
+        explicit_config: &explicit,
+        global_directives: &global,
+        first_user_span: derived::first_user_span(&users),
+    };
+    let mut invalid = explicit.invalid_settings.clone();
+    let mut nodes = Vec::new();
+    let mut global_overrides = BTreeMap::new();
+    for bare in &bare_nodes {
+        let (node, overrides) = lower_sentinel(lowering, &node_context, bare, &mut invalid);
+        if !overrides.is_empty() {
+            global_overrides.insert(node.id.clone(), overrides);
+        }
+        nodes.push(node);
+    }
+    if all_hosts_resolved {
+        let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
+        report_undefined_nodes(lowering, name, &spec.nodes, &names);
+    }
+    invalid.extend(global.invalid_settings);
+    invalid.extend(lowering.auth_unreadable(name, spec).then(|| "auth".to_owned()));
+    let dir = SentinelSet::dir_name(name);
+    Some(SentinelSet {
+        name: name.clone(),
+        service: service(engine, &dir, spec.service.as_ref(), spec.install_dir.as_ref()),
+        version_span: version.span,
+        shared_settings: Arc::new(shared.settings),
+        global_directives: global.settings,
+        global_overrides,
+        nodes,
+        auth: spec.auth.as_ref().and_then(login),
+        observer,
+        users,
+        tls,
+        spec: Arc::new(spec.clone()),
+        invalid_settings: invalid,
+        target,
+    })
+}
+
+/// Valkey if the sentinel set monitors only Valkey deployments, otherwise Redis.
+fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
+    let mut monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, set)).peekable();
+    let only_valkey =
+        monitored.peek().is_some() && monitored.all(|deployment| deployment.target.engine == Engine::Valkey);
+    if only_valkey { Engine::Valkey } else { Engine::Redis }
+}
+
+/// Whether the monitored servers use TLS for replication. Their sentinels must then use it too.
+fn requires_tls(deployments: &[Deployment], set: &str) -> bool {
+    let mut monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, set));
+    monitored.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port))
+}
+
+fn derived_tls_settings(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::DerivedSetting> {
+    let (Some(tls), Some(certificates)) = (tls, &spec.tls) else { return Vec::new() };
+    let mut derived_settings = derived::certificate_settings(certificates);
+    if tls.replication {
+        derived_settings.push(derived::tls_replication(tls));
+    }
+    derived_settings
+}
+
+/// Splits a table into `sentinel …` directives and redis.conf directives.
+fn split_config(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, ConfigTable) {
+    let is_sentinel_directive =
+        |name: &Spanned<String>| sentinel_setting::is_sentinel_directive(name, context);
+    let (entries, server_config) =
+        config.entries.iter().cloned().partition(|entry| is_sentinel_directive(&entry.name));
+    let (unset, server_unset) =
+        config.unset.iter().cloned().partition(|unset| is_sentinel_directive(&unset.name));
+    (ConfigTable { entries, unset }, ConfigTable { entries: server_config, unset: server_unset })
+}
+
+/// Enables host names if monitored deployments use them instead of addresses: sentinels must resolve and announce them.
+fn enable_hostnames(
+    lowering: &mut Lowering<'_>,
+    global: &mut MergedConfig,
+    deployments: &[Deployment],
+    context: ConfigContext<'_>,
+) {
+    let monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, context.owner.name()));
+    let mut hosts =
+        monitored.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
+    let Some(host) = hosts.find(|host| host.ip().is_none()) else { return };
+    let address = host.address.clone();
+    let target = context.target;
+    if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.host_names) {
+        let title =
+            format!("the sentinels `{}` look up `{}` once, when they start", context.owner, address.value);
+        lowering.diagnostics.push(
+            Diagnostic::new(builtin::REINTERPRETED_VALUE, address.span, title)
+                .related(context.version_span, "the version of the sentinels is set here")
+                .help("write an IP address, or raise `version` of the sentinels to 6.2 or later")
+                .note("Sentinel 6.0 keeps using the first address, and refuses to start if the name cannot be resolved")
+                .owned_by(context.owner),
+        );
+        return;
+    }
+    for name in ["resolve-hostnames", "announce-hostnames"] {
+        let known = directive(target, name).is_some_and(|entry| entry.at(target.versions.first).is_some());
+        if known {
+            let setting =
+                derived::setting_from_text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
+            let explicit = global.clone();
+            derived::add_setting(global, &[&explicit], setting.into(), false, context, lowering.diagnostics);
+        }
+    }
+}
+
+/// What the sentinels of one set share while they are lowered.
+struct SentinelSetContext<'a> {
+    spec: &'a SentinelsSpec,
+    name: &'a Spanned<String>,
+    context: ConfigContext<'a>,
+    tls: Option<&'a Tls>,
+    explicit_config: &'a MergedConfig,
+    global_directives: &'a MergedConfig,
+    /// The origin of the first ACL user.
+    first_user_span: Option<Span>,
+}
+
+/// The ACL users of a sentinel set with an observer. `requirepass` moves into the same ACL file. Explicit `user` lines
+/// are rejected, because Sentinel does not start with both.
+fn lower_users(
+    lowering: &mut Lowering<'_>,
+    observer: Option<&Login>,
+    spec: &SentinelsSpec,
+    explicit: &MergedConfig,
+    context: ConfigContext<'_>,
+) -> Vec<User> {
+    let Some((observer, name)) = observer.and_then(|login| Some((login, login.user.as_ref()?))) else {
+        return Vec::new();
+    };
+    let target = context.target;
+    let mut reject = |span, title: &str, help: &str| {
+        let diagnostic = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title.to_owned());
+        lowering.diagnostics.push(
+            diagnostic.related(name.span, "the observer is named here").help(help).owned_by(context.owner),
+        );
+    };
+    if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users) {
+        let help = "remove `observer`, or raise `version` of the sentinels to 6.2 or later";
+        reject(context.version_span, "sentinels of this version have no ACL users", help);
+        return Vec::new();
+    }
+    if let Some(setting) = explicit.settings.get("user") {
+        let help = "remove the lines; or remove `observer`, and give the rights to your own user";
+        reject(setting.origin.span().unwrap_or(name.span), "`user` lines conflict with the ACL file", help);
+    }
+    for (_, node) in spec.nodes.iter() {
+        let requirepass =
+            node.value.config.as_ref().and_then(|config| {
+                config.value.entries.iter().find(|entry| entry.name.value == "requirepass")
+            });
+        if let Some(entry) = requirepass {
+            let help = "set the same password for all sentinels of the set, under its `config`";
+            reject(entry.name.span, "`requirepass` of one sentinel has no effect next to the ACL file", help);
+        }
+    }
+    let requirepass = explicit.requirepass();
+    sentinel_users(observer, target, requirepass.as_ref(), lowering.diagnostics)
+}
+
+/// Lowers one sentinel, and returns it with its overrides of global `sentinel` directives. Adds the names of its
+/// invalid settings to `invalid`.
+fn lower_sentinel(
+    lowering: &mut Lowering<'_>,
+    node_context: &SentinelSetContext<'_>,
+    bare: &BareNode,
+    invalid: &mut BTreeSet<String>,
+) -> (Sentinel, Settings) {
+    let SentinelSetContext {
+        spec,
+        name,
+        context,
+        tls,
+        explicit_config: explicit,
+        global_directives: global,
+        first_user_span: users,
+    } = *node_context;
+    let node_spec = spec.nodes.get(&bare.id.0);
+    let mut overrides = MergedConfig::default();
+    let mut global_overrides = MergedConfig::default();
+    if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
+        let (sentinel_config, server_config) = split_config(&config.value, context);
+        merge_config(
+            &mut overrides,
+            Some(&explicit.settings),
+            ConfigLevel::Node,
+            &server_config,
+            context,
+            lowering.diagnostics,
+        );
+        let context = ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
+        merge_config(
+            &mut global_overrides,
+            Some(&global.settings),
+            ConfigLevel::Node,
+            &sentinel_config,
+            context,
+            lowering.diagnostics,
+        );
+    }
+    invalid.extend(overrides.invalid_settings.iter().cloned());
+    invalid.append(&mut global_overrides.invalid_settings);
+    let host = &lowering.hosts[bare.host.0];
+    if !lowering.is_imported {
+        derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
+    }
+    let data_dir = data_dir(spec, context.target, name, bare, host);
+    let inputs =
+        derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
+    let node_explicit = overrides.clone();
+    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+    derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
+    derived_settings.retain(|_| !lowering.is_imported);
+    derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
+    let node = Sentinel {
+        id: bare.id.clone(),
+        host: bare.host,
+        span: bare.span,
+        port: bare.port,
+        overrides: overrides.settings,
+    };
+    (node, global_overrides.settings)
+}
+
+/// Sets `announce-ip` to the host's address. Without it, a sentinel announces the source address of its connections
+/// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address set
+/// by hand, for example because of NAT, takes precedence.
+fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
+    const NAME: &str = "announce-ip";
+    let is_set_explicitly = overrides.get(NAME).is_some() || global.get(NAME).is_some();
+    if (host.ip().is_some() || host.platform.has_containers())
+        && !is_set_explicitly
+        && !invalid.contains(NAME)
+    {
+        let address = &host.address;
+        overrides.set(derived::setting_from_text(
+            NAME,
+            address.value.clone(),
+            Derivation::HostAddress,
+            address.span,
+        ));
+    }
+}
+
+/// The declared data directory, or one named after the engine, set and port.
+fn data_dir(
+    spec: &SentinelsSpec,
+    target: &Target,
+    name: &Spanned<String>,
+    bare: &BareNode,
+    host: &Host,
+) -> Spanned<String> {
+    let declared =
+        spec.nodes.get(&bare.id.0).and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
+    declared.or_else(|| spec.data_dir.as_ref().map(|dir| bare.data_dir(dir, host))).unwrap_or_else(|| {
+        Spanned::new(format!("/var/lib/{}/sentinel-{}-{}", target.engine, name.value, bare.port), name.span)
+    })
+}
+
+/// Lowers the settings in a deployment's `sentinel` table. They are validated against the version of the sentinels, not
+/// that of the deployment.
+fn lower_monitor_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &mut Deployment) {
+    let spec = Arc::clone(&deployment.spec);
+    let Some(table) = &spec.sentinel else { return };
+    let context = ConfigContext {
+        owner: Owner::from(&deployment.name),
+        target: &set.target,
+        version_span: set.version_span,
+        sources: lowering.sources,
+        scope: ConfigScope::Sentinel(&set.name, SentinelScope::Primary),
+    };
+    let mut merged = MergedConfig::default();
+    merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);
+    for name in ["auth-user", "auth-pass"] {
+        let forced = merged.forced_settings.iter().any(|other| other == name);
+        if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set.spec.auth, forced) {
+            let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);
+            lowering.diagnostics.push(
+                Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)
+                    .related(auth.span, "it follows from this setting")
+                    .help("remove the line, or force the value with `{ override = … }`")
+                    .owned_by(context.owner),
+            );
+        }
+    }
+    deployment.invalid_settings.extend(merged.invalid_settings);
+    if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
+        monitor.settings = merged.settings;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,494 @@
+//! Parses the value of one `config` entry: checks its shape, secrets and placeholders, and how the target would read
+//! it.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin};
+use cachewright_servers::catalog::{
+    Directive, DirectiveFacts, RepeatBehavior, SpecialSyntax, ValueKind, ValueUnit, Version,
+};
+use cachewright_servers::value::{
+    CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, combine_lines,
+    convert_to_unit, to_conf_lines, used_by_file_rules,
+};
+
+use super::config::{ConfigContext, ConfigScope};
+use super::resolve::{ResolvedName, unverified_name};
+use super::{memcached_option, sentinel_setting, user_line};
+use crate::settings::SettingValue;
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret_error};
+
+/// The value of an entry, and whether it overrides a derived value: `{ override = … }`.
+fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
+    const OVERRIDE: &str = "override";
+    match &entry.value.value {
+        RawValue::Table(table) if table.entries.len() == 1 => {
+            table.get(OVERRIDE).map_or((&entry.value, false), |value| (value, true))
+        }
+        _ => (&entry.value, false),
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct ParsedEntry {
+    pub(super) value: SettingValue,
+    /// Whether it was written as `{ override = … }`.
+    pub(super) is_override: bool,
+    /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
+    pub(super) is_suspect: bool,
+    /// The span of a value that memcached misinterprets. Follow-up diagnostics refer to it as their cause.
+    pub(super) misread_span: Option<Span>,
+}
+
+/// Parses the value of an entry. Returns `None` after reporting an invalid value.
+pub(super) fn parse_entry(
+    entry: &ConfigEntry,
+    resolved: &ResolvedName,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<ParsedEntry> {
+    let (node, forced) = unwrap_override(entry);
+    let raw = RawSetting { name: &entry.name, node, context };
+    let parsed = |value| ParsedEntry { value, is_override: forced, is_suspect: false, misread_span: None };
+    if SecretRef::is_reference(node, resolved.is_secret()) {
+        return raw.parse_secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
+    }
+    let written = raw.typed_value(node, diagnostics)?;
+    if resolved.is_secret() && !matches!(&node.value, RawValue::Text(text) if text.is_empty()) {
+        let description = format!("the value of `{}`", entry.name.value);
+        diagnostics.push(
+            literal_secret_error(Spanned::new(description.as_str(), node.span)).owned_by(context.owner),
+        );
+        return None;
+    }
+    let (value, is_suspect, misread) = match resolved {
+        ResolvedName::Unchecked(_) => {
+            return Some(parsed(SettingValue::Lines(verbatim_args(&written, context))));
+        }
+        ResolvedName::Directive(directive, facts) => {
+            let (value, is_suspect) =
+                DirectiveParser { raw, directive, facts }.parse(&written, diagnostics)?;
+            (value, is_suspect, None)
+        }
+        ResolvedName::Sentinel(directive, facts) => {
+            let lines = sentinel_setting::parse_lines(&raw, directive, facts, &written, diagnostics)?;
+            (SettingValue::Lines(lines), false, None)
+        }
+        ResolvedName::MemcachedOption(option) => {
+            let (lines, misread) = memcached_option::lines(&raw, option, &written, diagnostics)?;
+            (SettingValue::Lines(lines), false, misread)
+        }
+    };
+    // Suppress follow-up diagnostics for a value that was probably not intended.
+    let is_suspect = raw.report_placeholder(diagnostics) || is_suspect;
+    Some(ParsedEntry { is_suspect, misread_span: misread, ..parsed(value) })
+}
+
+/// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
+fn verbatim_args(written: &SpecValue<'_>, context: ConfigContext<'_>) -> Vec<Vec<String>> {
+    let text = |value: &SpecValue<'_>| match value {
+        SpecValue::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
+        SpecValue::Integer(number) => number.to_string(),
+        SpecValue::Float(number) => number.to_string(),
+        SpecValue::Text(text) => (*text).to_owned(),
+        // Nested lists have no representation in a config file.
+        SpecValue::List(_) => String::new(),
+    };
+    let args: Vec<String> = match written {
+        SpecValue::List(items) => items.iter().map(text).collect(),
+        scalar => vec![text(scalar)],
+    };
+    match (context.scope, written) {
+        (ConfigScope::Memcached, SpecValue::Bool(true)) => vec![Vec::new()],
+        (ConfigScope::Memcached, SpecValue::Bool(false)) => Vec::new(),
+        (ConfigScope::Memcached, _) => vec![vec![args.join(",")]],
+        _ => vec![args],
+    }
+}
+
+/// A `config` entry before its value is parsed.
+#[derive(Clone, Copy)]
+pub(super) struct RawSetting<'a> {
+    pub(super) name: &'a Spanned<String>,
+    pub(super) node: &'a RawNode,
+    pub(super) context: ConfigContext<'a>,
+}
+
+impl<'a> RawSetting<'a> {
+    /// The value with its TOML type. Values that no server accepts are reported.
+    fn typed_value(&self, node: &'a RawNode, diagnostics: &mut Diagnostics) -> Option<SpecValue<'a>> {
+        Some(match &node.value {
+            RawValue::Bool(flag) => SpecValue::Bool(*flag),
+            RawValue::Integer(number) => SpecValue::Integer(*number),
+            RawValue::Float(number) => SpecValue::Float(*number),
+            RawValue::Text(text) => SpecValue::Text(text),
+            RawValue::List(items) => {
+                let items: Option<Vec<_>> =
+                    items.iter().map(|item| self.typed_value(item, diagnostics)).collect();
+                SpecValue::List(items?)
+            }
+            other @ (RawValue::Null | RawValue::Datetime(_) | RawValue::Table(_)) => {
+                let title = format!("{} is not a value for `{}`", other.type_name(), self.name.value);
+                diagnostics.push(
+                    Diagnostic::new(builtin::WRONG_TYPE, node.span, title)
+                        .help("write a string, a number, `true` or `false`, or a list of these")
+                        .owned_by(self.context.owner),
+                );
+                return None;
+            }
+        })
+    }
+
+    fn parse_secret(&self, resolved: &ResolvedName, diagnostics: &mut Diagnostics) -> Option<SecretRef> {
+        if resolved.is_secret() {
+            let mut decoder = Decoder { diagnostics, has_missing_layer: false };
+            return SecretRef::decode(self.node, &mut decoder);
+        }
+        let title = format!("`{}` is not a secret", self.name.value);
+        diagnostics.push(
+            Diagnostic::new(builtin::WRONG_TYPE, self.node.span, title)
+                .help("write the value itself")
+                .owned_by(self.context.owner),
+        );
+        None
+    }
+
+    /// Unwraps `shape`, and reports its error.
+    pub(super) fn check_shape<T>(
+        &self,
+        shape: Result<T, ShapeError>,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<T> {
+        shape.map_err(|shape| diagnostics.push(self.shape_error(&shape.to_string()))).ok()
+    }
+
+    pub(super) fn shape_error(&self, problem: &str) -> Diagnostic {
+        let title = format!("wrong value for `{}`: {problem}", self.name.value);
+        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).owned_by(self.context.owner)
+    }
+
+    /// The span of the list item that produced config line `line`, or of the whole value if items and lines do not
+    /// correspond.
+    pub(super) fn line_span(&self, line: usize, lines: usize) -> Span {
+        match &self.node.value {
+            RawValue::List(items) if items.len() == lines => items[line].span,
+            _ => self.node.span,
+        }
+    }
+
+    fn source_text(&self) -> String {
+        self.source_text_at(self.node.span)
+    }
+
+    /// The value, or an item of it, for messages: as written, on one line and without quotes.
+    fn source_text_at(&self, span: Span) -> String {
+        let text = self.context.sources.slice(span);
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        lines.join(" ").trim_matches('"').trim_matches('\'').to_owned()
+    }
+
+    /// Reports a placeholder, and returns whether there is one.
+    pub(super) fn report_placeholder(&self, diagnostics: &mut Diagnostics) -> bool {
+        let Some(text) = find_placeholder(&self.node.value) else { return false };
+        let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
+        let help = if self.context.sources.syntax(Some(self.node.span)) == Syntax::Spec {
+            "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
+        } else {
+            "fill it in before the server reads the file"
+        };
+        diagnostics.push(
+            Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.node.span, title)
+                .help(help)
+                .note("the server would use the placeholder itself as the value")
+                .owned_by(self.context.owner),
+        );
+        true
+    }
+
+    /// Reports a value that a target version rejects, and returns whether it did. `since` is the first later version
+    /// that accepts the enum value.
+    pub(super) fn report_rejection(
+        &self,
+        validation: &Validation,
+        span: Span,
+        since: Option<Version>,
+        diagnostics: &mut Diagnostics,
+    ) -> bool {
+        let Some((versions, reason)) = validation.rejection() else { return false };
+        let target = self.context.target;
+        let engine = target.engine.title();
+        let mut title = format!("`{}` cannot be `{}`", self.name.value, self.source_text_at(span));
+        // The list of allowed enum values can be long, so it goes into the help instead of the title.
+        if !matches!(reason, ValueError::NotInEnum { .. }) {
+            title = format!("{title}: {reason}");
+        }
+        let mut diagnostic = match reason {
+            ValueError::NeedsMemcachedFeature(feature) => {
+                let title = format!("`{}` needs a build with {feature}", self.name.value);
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
+                    .help(self.context.feature_help(&format!("{} = true", feature.build_key())))
+            }
+            ValueError::NeedsFeature { feature, .. } => {
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, span, title)
+                    .help(self.context.feature_help(feature.declaration()))
+            }
+            _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
+        };
+        if let Some(text) = find_placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
+            diagnostic = diagnostic.help(format!("fill in the placeholder `{text}`"));
+        }
+        let suggest = |diagnostic: Diagnostic, similar: &str| {
+            diagnostic.help(format!("did you mean `{similar}`?")).unsafe_fix(span, format!("\"{similar}\""))
+        };
+        match reason {
+            ValueError::NotInEnum { words } => {
+                diagnostic = match (
+                    since,
+                    cachewright_diagnostic::closest_match(&self.source_text(), words.iter().copied()),
+                ) {
+                    (Some(since), _) => diagnostic
+                        .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
+                        .help(reason.to_string()),
+                    (None, Some(similar)) => suggest(diagnostic, similar),
+                    (None, None) => diagnostic.help(reason.to_string()),
+                };
+            }
+            ValueError::NotAnInteger(IntegerError::Unit { means }) => {
+                diagnostic = diagnostic.help(format!("write `{means}`")).fix(span, means.to_string());
+            }
+            ValueError::NotASize | ValueError::NotASizeOrPercent => {
+                if let Some(similar) = cachewright_servers::value::normalize_size(&self.source_text()) {
+                    diagnostic = suggest(diagnostic, &similar);
+                }
+            }
+            ValueError::UnknownEvent { known, .. } => {
+                diagnostic = diagnostic.help(format!("use some of the letters `{known}`"));
+            }
+            _ => {}
+        }
+        if versions != target.versions {
+            diagnostic = diagnostic
+                .related(self.context.version_span, self.context.version_label())
+                .note(format!("refused by {engine} {} to {}", versions.first, versions.last));
+        }
+        diagnostics.push(diagnostic.owned_by(self.context.owner));
+        true
+    }
+
+    /// Reports a value that the server would misinterpret, and returns its span. `unit` is the unit of a bare number,
+    /// and `note` explains how the server reads the value.
+    pub(super) fn report_misread(
+        &self,
+        validation: &Validation,
+        span: Span,
+        unit: Option<ValueUnit>,
+        note: Option<String>,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<Span> {
+        // Placeholders have their own diagnostic.
+        let misread = validation.misread().filter(|_| find_placeholder(&self.node.value).is_none())?;
+        let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
+        // `-m 256M` works as meant: the ignored unit is the one that the server assumes.
+        let suffix =
+            self.source_text().rsplit(|c: char| c.is_ascii_digit()).next().map(str::to_ascii_lowercase);
+        let is_megabytes =
+            unit == Some(ValueUnit::Megabytes) && matches!(suffix.as_deref(), Some("m" | "mb" | "mi"));
+        if is_megabytes && !self.context.has_spec() {
+            return None;
+        }
+        let (product, separator) =
+            (self.context.product(), if self.context.has_spec() { " = " } else { " " });
+        let title = format!(
+            "{product} does not read `{}{separator}{}` as written: {misread}",
+            self.name.value,
+            self.source_text()
+        );
+        let mut diagnostic = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
+        let harmless = match self.context.scope {
+            ConfigScope::Server => {
+                matches!(misread, Misread::Clamped { .. } | Misread::EmptyIsZero | Misread::NoEffect(_))
+            }
+            ConfigScope::Sentinel(..) => misread == Misread::LineIgnored,
+            ConfigScope::Memcached => false,
+        };
+        diagnostic.level = if harmless { Level::Warning } else { Level::Error };
+        diagnostic = match number {
+            Some(number) => {
+                let unit = if unit == Some(ValueUnit::Megabytes) { " (megabytes)" } else { "" };
+                diagnostic.help(format!("write `{number}`{unit}")).fix(span, number.to_string())
+            }
+            None => diagnostic.help("write the value that you mean"),
+        };
+        diagnostic.notes.extend(note);
+        diagnostics.push(diagnostic.owned_by(self.context.owner));
+        Some(span)
+    }
+}
+
+/// Turns the value of a directive into its canonical form.
+struct DirectiveParser<'a> {
+    raw: RawSetting<'a>,
+    directive: &'static Directive,
+    facts: &'static DirectiveFacts,
+}
+
+impl DirectiveParser<'_> {
+    /// The value, and whether the server would misinterpret it.
+    fn parse(&self, written: &SpecValue<'_>, diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
+        let RawSetting { name, node, context } = self.raw;
+        let version = context.target.versions.last;
+        let lines = self.raw.check_shape(to_conf_lines(self.directive, written, version), diagnostics)?;
+        let folded = combine_lines(self.directive, &lines, context.target);
+        let is_unknown_enum_value = |validation: &Validation| {
+            matches!(validation.rejection(), Some((_, ValueError::NotInEnum { .. })))
+        };
+        if context.target.is_newer_than_catalog() && folded.validations.iter().any(is_unknown_enum_value) {
+            let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
+            diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
+            let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
+            return Some((
+                SettingValue::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect()),
+                true,
+            ));
+        }
+        let mut rejected = false;
+        for (index, validation) in folded.validations.iter().enumerate() {
+            let span = self.raw.line_span(index, lines.len());
+            if validation.is_rejected() {
+                rejected = self.raw.report_rejection(validation, span, self.accepted_since(), diagnostics);
+            } else if validation.misread().is_some_and(|misread| misread != Misread::Ignored) {
+                // A directive that the server ignores was already reported when its name was resolved.
+                let printed = validation.value().map(|value| value.to_config_get(self.directive, version));
+                let note = printed
+                    .map(|text| format!("CONFIG GET would print `{}`", String::from_utf8_lossy(&text)));
+                self.raw.report_misread(validation, span, None, note, diagnostics);
+            }
+        }
+        let problems = match self.facts.kind {
+            _ if rejected => Vec::new(),
+            ValueKind::Special(SpecialSyntax::User) => {
+                let spans = (0..lines.len()).map(|index| self.raw.line_span(index, lines.len()));
+                let problem = |(args, span): (&Vec<Vec<u8>>, Span)| user_line::validate(args, span, context);
+                lines.iter().zip(spans).filter_map(problem).collect()
+            }
+            ValueKind::Special(SpecialSyntax::RenameCommand) => self.check_renames(&lines),
+            _ => Vec::new(),
+        };
+        if !problems.is_empty() {
+            diagnostics.extend(problems);
+            return None;
+        }
+        let changes_value = |misread| !matches!(misread, Misread::NoEffect(_) | Misread::Ignored);
+        // Checks across directives still need these values, even if they are misinterpreted.
+        let misread = !used_by_file_rules(self.directive.name)
+            && folded.validations.iter().filter_map(Validation::misread).any(changes_value);
+        let value = match (folded.values.len(), self.facts.repeat) {
+            (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
+            (0, _) => return None,
+            (_, RepeatBehavior::Accumulate) => SettingValue::Values(folded.values),
+            _ => SettingValue::Value(folded.values.into_iter().next_back()?),
+        };
+        Some((value, misread))
+    }
+
+    /// Checks `rename-command` lines in order, as a server reads them.
+    fn check_renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Diagnostic> {
+        let mut renames = CommandRenames::default();
+        let mut diagnostics = Vec::new();
+        for (index, args) in lines.iter().enumerate() {
+            let [from, to] = args.as_slice() else { continue };
+            let (from, to) = (String::from_utf8_lossy(from), String::from_utf8_lossy(to));
+            if let Err(problem) = renames.rename(&from, &to, self.raw.context.target) {
+                let title = format!("`{}` cannot be `{from} {to}`: {problem}", self.raw.name.value);
+                let diagnostic =
+                    Diagnostic::new(builtin::INVALID_VALUE, self.raw.line_span(index, lines.len()), title);
+                diagnostics.push(diagnostic.owned_by(self.raw.context.owner));
+            }
+        }
+        diagnostics
+    }
+
+    /// The first later version that accepts this enum value.
+    fn accepted_since(&self) -> Option<Version> {
+        let value = self.raw.source_text();
+        let accepts = |facts: &&DirectiveFacts| match facts.kind {
+            ValueKind::Enum(words) | ValueKind::Flags(words) => {
+                words.iter().any(|word| word.word.eq_ignore_ascii_case(&value))
+            }
+            _ => false,
+        };
+        let later = self
+            .directive
+            .revisions
+            .iter()
+            .filter(|facts| facts.since > self.raw.context.target.versions.first);
+        later.into_iter().find(accepts).map(|facts| facts.since)
+    }
+}
+
+/// The first `${X}`, `%x%` or `{{x}}` in a value.
+fn find_placeholder(raw: &RawValue) -> Option<String> {
+    match raw {
+        RawValue::Text(text) => placeholder_in(text).map(str::to_owned),
+        RawValue::List(items) => items.iter().find_map(|item| find_placeholder(&item.value)),
+        _ => None,
+    }
+}
+
+/// A value that is just `$NAME`. It may be intended if a server accepts it.
+fn shell_variable(raw: &RawValue) -> Option<String> {
+    let RawValue::Text(text) = raw else { return None };
+    let name = text.strip_prefix('$')?;
+    let is_name_byte = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
+    (!name.is_empty() && name.bytes().all(is_name_byte)).then(|| text.clone())
+}
+
+fn placeholder_in(text: &str) -> Option<&str> {
+    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+    let is_placeholder = |open: &str, inner: &str| match open {
+        "%" => {
+            inner.bytes().all(is_name_byte)
+                && inner.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        }
+        _ => {
+            let inner = inner.trim();
+            !inner.is_empty() && inner.bytes().all(|byte| is_name_byte(byte) || b" .:-".contains(&byte))
+        }
+    };
+    for (open, close) in [("${", "}"), ("{{", "}}"), ("%", "%")] {
+        let mut from = 0;
+        while let Some(start) = text[from..].find(open).map(|index| from + index) {
+            let inner = start + open.len();
+            let Some(len) = text[inner..].find(close) else { break };
+            let end = inner + len + close.len();
+            if is_placeholder(open, &text[inner..inner + len]) {
+                return Some(&text[start..end]);
+            }
+            from = inner;
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_real_placeholders_are_found() {
+        for text in ["${REDIS_PASSWORD}", "x-%my_ip%", "a {{ maxmemory }} b"] {
+            assert!(placeholder_in(text).is_some(), "{text}");
+        }
+        for text in ["{title} {port}", "5%", "100% of 50%!", "$HOME", "%R~x", "", "{{}}"] {
+            assert_eq!(placeholder_in(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn shell_variables_are_found() {
+        let text = |text: &str| shell_variable(&RawValue::Text(text.to_owned()));
+        assert_eq!(text("$REDIS_PORT2").as_deref(), Some("$REDIS_PORT2"));
+        for other in ["$", "$Port", "a$PORT", "$PORT/x", ""] {
+            assert_eq!(text(other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Where a value came from.
+
+use cachewright_diagnostic::Span;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Origin {
+    /// The server's own default.
+    Default,
+    /// A profile's `config`, at the setting's key.
+    Profile(Span),
+    /// The deployment's own table, at the setting's key.
+    Deployment(Span),
+    /// The table of one node, at the setting's key.
+    Node(Span),
+    /// Derived from the part of the spec at the span.
+    Derived(Derivation, Span),
+}
+
+impl Origin {
+    pub fn span(self) -> Option<Span> {
+        match self {
+            Origin::Default => None,
+            Origin::Profile(span)
+            | Origin::Deployment(span)
+            | Origin::Node(span)
+            | Origin::Derived(_, span) => Some(span),
+        }
+    }
+}
+
+/// The source of a derived value. Its `Display` text completes "derived from ...".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
+pub enum Derivation {
+    #[strum(to_string = "the host's address")]
+    HostAddress,
+    /// The deployment's base port plus the node's index on its host.
+    #[strum(to_string = "the deployment's port")]
+    Port,
+    #[strum(to_string = "the topology")]
+    Topology,
+    #[strum(to_string = "the data folder")]
+    DataDir,
+    #[strum(to_string = "the users")]
+    Users,
+    #[strum(to_string = "the replication credentials")]
+    Replication,
+    #[strum(to_string = "the sentinels' credentials")]
+    SentinelAuth,
+    #[strum(to_string = "the observer's credentials")]
+    Observer,
+    #[strum(to_string = "the TLS table")]
+    Tls,
+    #[strum(to_string = "the platform")]
+    Platform,
+}

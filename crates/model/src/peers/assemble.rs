@@ -1,0 +1,206 @@
+//! Turns existing servers into deployments and sentinel sets, for the rules that count and compare nodes.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Span, Spanned};
+
+use super::{Network, Peer, Peers, ReplicaSet};
+use crate::{Deployment, Host, HostId, Model, Monitor, Node, NodeId, SentinelSet, Topology};
+
+/// No rule distinguishes larger numbers of identical nodes.
+const MAX_COPIES: usize = 100;
+
+impl Peers {
+    /// `base` is the model of any single server.
+    pub fn into_model(self, base: &Model) -> Model {
+        let mut assembler = Assembler {
+            peers: &self,
+            hosts: base.hosts.clone(),
+            placed: BTreeSet::new(),
+            sentinels: Vec::new(),
+        };
+        let deployments = self.sets.iter().filter_map(|set| assembler.deployment(set)).collect();
+        let Assembler { hosts, mut sentinels, .. } = assembler;
+        sentinels.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+        Model {
+            runtime: None,
+            hosts,
+            deployments,
+            sentinels,
+            memcached: Vec::new(),
+            peers: self,
+            ..base.clone()
+        }
+    }
+
+    /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
+    fn machine(&self, set: &ReplicaSet, peer: &Peer) -> Option<IpAddr> {
+        let servers = set.servers().map(|index| &self.all[index]);
+        let ports: BTreeSet<_> = servers.clone().map(|server| server.config().number("port")).collect();
+        let is_local = peer.sentinel.is_none()
+            && !set.replicas.is_empty()
+            && ports.len() > set.replicas.len()
+            && servers.filter_map(Peer::replicaof).all(|address| address.is_loopback());
+        if is_local { Some(Ipv4Addr::LOCALHOST.into()) } else { peer.bound_ip() }
+    }
+
+    /// Equal for files that run at the same time. Unrelated files for one address may be alternatives.
+    fn set_name(&self, set: &ReplicaSet) -> String {
+        let first = set.primary.or_else(|| Some(set.sentinels.first()?.0));
+        first.map(|index| &self.all[index]).map_or_else(String::new, |peer| {
+            if peer.config().bool_equals("cluster-enabled", true) {
+                peer.name_without_digits()
+            } else {
+                peer.name.value.clone()
+            }
+        })
+    }
+
+    /// Whether these members of a set are likely to be all of their kind.
+    ///
+    /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
+    /// name their primary by an outside address, there are probably more of them on other hosts.
+    fn is_complete(&self, set: &ReplicaSet, members: &[usize], may_belong: impl Fn(&Peer) -> bool) -> bool {
+        let primary = set.primary.map(|index| &self.all[index]);
+        let count: usize = members.iter().map(|index| self.all[*index].copies).sum();
+        let is_private = |peer: &Peer| {
+            let mut upstreams = peer.replicaof().into_iter().chain(peer.monitored.values().cloned());
+            upstreams.all(|address| primary.is_some_and(|primary| primary.addresses.contains(&address.host)))
+        };
+        let minimum = if members.iter().all(|index| is_private(&self.all[*index])) { 2 } else { 3 };
+        let mut others = self.all.iter().enumerate().filter(|(index, _)| !members.contains(index));
+        (minimum..=MAX_COPIES).contains(&count) && !others.any(|(_, peer)| may_belong(peer))
+    }
+}
+
+impl Model {
+    /// Whether the input shows the machine and file system of a node. Such a host of a file is named after its address.
+    pub fn is_host_known(&self, node: &Node) -> bool {
+        self.has_spec || self.host(node.host).name.parse::<IpAddr>().is_ok()
+    }
+}
+
+struct Assembler<'p> {
+    peers: &'p Peers,
+    hosts: Vec<Host>,
+    /// The declarations that already have a node.
+    placed: BTreeSet<Span>,
+    sentinels: Vec<SentinelSet>,
+}
+
+impl Assembler<'_> {
+    fn deployment(&mut self, set: &ReplicaSet) -> Option<Deployment> {
+        let (peers, members) = (self.peers, set.servers().collect::<Vec<_>>());
+        // Sentinels can be counted even if their primary is not among the inputs.
+        let first = &peers.all[set.primary.or_else(|| Some(set.sentinels.first()?.0))?];
+        let may_be_replica = |peer: &Peer| {
+            peer.sentinel.is_none()
+                && (peer.is_unknown("replicaof")
+                    || peer.replicaof().is_some_and(|address| {
+                        peers.resolve(peer, &address).is_none_or(|(index, _)| members.contains(&index))
+                    }))
+        };
+        let mut deployment = Deployment {
+            name: first.name.clone(),
+            shared_settings: Arc::default(),
+            nodes: self.nodes(set, &members),
+            all_nodes_resolved: set.primary.is_some()
+                && members.len() > 1
+                && peers.is_complete(set, &members, may_be_replica),
+            invalid_settings: self.invalid_settings(&members),
+            ..first.deployment.clone()
+        };
+        let monitor = set.sentinels.first().and_then(|(index, name)| peers.all[*index].monitor(name));
+        if first.config().bool_equals("cluster-enabled", true) {
+            deployment.topology = Topology::Cluster { shards: Vec::new() };
+        } else if let Some((monitored, monitor)) = monitor {
+            let sentinel_set = self.add_sentinels(set, &monitor.master_name)?;
+            deployment.topology =
+                Topology::Sentinel { primary: 0, monitor: Monitor { sentinel_set, ..monitor.clone() } };
+            deployment.name.value.clone_from(&monitor.master_name);
+            deployment.spec = monitored.spec.clone();
+        } else if members.len() > 1 {
+            deployment.topology = Topology::Replicated { primary: 0 };
+        }
+        Some(deployment)
+    }
+
+    /// Returns the name of the new sentinel set.
+    fn add_sentinels(&mut self, set: &ReplicaSet, master_name: &str) -> Option<Spanned<String>> {
+        let mut members: Vec<usize> = set.sentinels.iter().map(|(index, _)| *index).collect();
+        members.dedup();
+        let first = &self.peers.all[members[0]];
+        let mut name = first.name.clone();
+        if self.sentinels.iter().any(|other| other.name.value == name.value) {
+            name.value = format!("{} ({})", name.value, self.sentinels.len());
+        }
+        let mut sentinels = SentinelSet {
+            name: name.clone(),
+            shared_settings: Arc::default(),
+            nodes: self.nodes(set, &members),
+            invalid_settings: self.invalid_settings(&members),
+            ..first.sentinel.as_ref()?.sentinels.first()?.clone()
+        };
+        let may_belong = |peer: &Peer| {
+            peer.sentinel.is_some() && (peer.monitored.is_empty() || peer.monitored.contains_key(master_name))
+        };
+        // Rules only count the sentinels of a set whose hosts are listed.
+        let hosts = sentinels.nodes.iter().map(|node| Spanned::new(node.id.0.clone(), node.span)).collect();
+        Arc::make_mut(&mut sentinels.spec).hosts =
+            self.peers.is_complete(set, &members, may_belong).then(|| Spanned::new(hosts, name.span));
+        self.sentinels.push(sentinels);
+        Some(name)
+    }
+
+    fn invalid_settings(&self, members: &[usize]) -> BTreeSet<String> {
+        members.iter().flat_map(|index| self.peers.all[*index].deployment.invalid_settings.clone()).collect()
+    }
+
+    fn nodes(&mut self, set: &ReplicaSet, members: &[usize]) -> Vec<Node> {
+        let peers = members.iter().map(|index| &self.peers.all[*index]);
+        let copies: Vec<&Peer> =
+            peers.flat_map(|peer| std::iter::repeat_n(peer, peer.copies.min(MAX_COPIES))).collect();
+        let node = |peer: &Peer| {
+            let sentinel =
+                peer.sentinel.iter().flat_map(|model| &model.sentinels).find_map(|set| set.nodes.first());
+            Node {
+                id: NodeId(peer.name.value.clone()),
+                host: self.add_host(set, peer),
+                span: peer.name.span,
+                port: sentinel.unwrap_or(peer.node()).port,
+                overrides: (*peer.deployment.shared_settings).clone(),
+            }
+        };
+        copies.into_iter().map(node).collect()
+    }
+
+    /// Hosts get the same address only if their servers are known to compete for ports.
+    fn add_host(&mut self, set: &ReplicaSet, peer: &Peer) -> HostId {
+        let is_first = self.placed.insert(peer.name.span) && !peer.is_unknown("bind");
+        let bind = peer.config().value("bind").map(ToString::to_string).unwrap_or_default();
+        let machine = self.peers.machine(set, peer).map(|ip| ip.to_string()).unwrap_or_default();
+        let (name, address) = match peer.network() {
+            Network::Unknown if is_first && !machine.is_empty() => {
+                (machine.as_str(), format!("{} {machine}", self.peers.set_name(set)))
+            }
+            Network::Pod(span) if is_first => ("their pod", format!("{span:?} {bind}")),
+            // With a replica count, Swarm may spread the services over several hosts.
+            Network::DockerHost
+                if is_first && peer.runtime.iter().all(|runtime| runtime.replicas.is_none()) =>
+            {
+                ("the host network", format!("host {bind}"))
+            }
+            _ => ("its host", self.hosts.len().to_string()),
+        };
+        let spanned = |text: String| Spanned::new(text, peer.name.span);
+        self.hosts.push(Host {
+            platform: crate::spec::Platform::Hosts,
+            name: spanned(name.to_owned()),
+            address: spanned(address),
+            ..self.hosts[0].clone()
+        });
+        HostId(self.hosts.len() - 1)
+    }
+}

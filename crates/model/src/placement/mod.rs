@@ -1,0 +1,214 @@
+//! Places the nodes of a cluster: a pure function of the hosts, the shard and replica counts, and the pins. The same
+//! input gives the same placement everywhere. This module assigns hosts, ports and hash slots; it does not resolve
+//! names or decide how serious a problem is.
+//!
+//! The goals, in this order:
+//! 1. if the list has as many hosts as there are nodes, each entry gets one node;
+//! 2. no replica on its primary's machine, if possible;
+//! 3. no replica in its primary's zone, if possible;
+//! 4. primaries spread over zones, then over machines; the nodes of a shard over zones and machines;
+//! 5. nodes spread evenly over the hosts.
+//!
+//! Without pins, 2 and 3 are met whenever possible: nodes sorted by zone and machine are assigned to shards
+//! round-robin. If that still leaves a replica with its primary (large shards in few zones), `separate` constructs an
+//! exact solution.
+//!
+//! A *pin* fixes a node's host, port, shard and role in the spec. Hosts are identified by their index in `HostTable`. A
+//! host's *load* is its number of nodes. A (failure) *domain* is a machine or a zone. A *group* lists the hosts of one
+//! shard.
+
+mod hosts;
+mod loads;
+mod pins;
+mod primaries;
+mod problem;
+mod repin;
+pub mod report;
+mod round_robin;
+mod separate;
+pub(crate) mod slots;
+#[cfg(test)]
+mod tests;
+mod unpinned;
+
+use cachewright_diagnostic::Spanned;
+
+use self::hosts::HostTable;
+pub(crate) use self::pins::Pin;
+pub(crate) use self::problem::PlacementProblem;
+pub use self::repin::repin;
+pub(crate) use self::slots::InvalidSlots;
+use self::unpinned::place_unpinned;
+use super::topology::{HostId, Slots};
+use crate::spec::{NameMap, PinRole, PinSpec};
+
+/// The highest port of a cluster node: its bus port is 10,000 higher (`CLUSTER_PORT_INCR`, cluster.h).
+const MAX_PORT: u16 = 55_535;
+/// The upper bound of `shards` in a spec. Decoding reports larger values.
+pub(super) const MAX_SHARDS: u16 = 1000;
+
+/// A host that a deployment lists. It may be listed several times.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PlacementHost<'a> {
+    pub id: HostId,
+    pub name: &'a str,
+    /// The address; hosts with the same address are one machine.
+    pub address: &'a str,
+    /// The zone; without one, its machine is a zone of its own.
+    pub zone: Option<&'a str>,
+}
+
+/// A cluster to place.
+#[derive(Debug, Clone)]
+pub(crate) struct PlacementRequest<'a> {
+    /// The hosts in the order of the spec, with repetitions.
+    pub hosts: &'a [PlacementHost<'a>],
+    /// The number of shards, 1 to 1000.
+    pub shards: u16,
+    /// Replicas of each shard, 0 to 100.
+    pub replicas: u16,
+    /// The first port on each machine; further nodes count up from it.
+    pub base_port: u16,
+    /// The pins, by node name.
+    pub pins: &'a NameMap<PinSpec>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PlacedNode {
+    /// The name: the pin's, or `HOST-PORT`.
+    pub name: String,
+    pub host: HostId,
+    /// The port for clients.
+    pub port: u16,
+    /// The shard, counted from 1.
+    pub shard: u16,
+    /// The initial role.
+    pub role: PinRole,
+    /// The name and span of its pin, if it has one.
+    pub pin: Option<Spanned<String>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PlacedShard {
+    /// The number, counted from 1.
+    pub number: u16,
+    /// The nodes as indexes in [`Placement::nodes`], the initial primary first. Empty if there are no hosts.
+    pub nodes: Vec<usize>,
+    pub slots: Slots,
+}
+
+/// A placed cluster. It may be incomplete if there are problems.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Placement {
+    /// The nodes, by shard, with the primary first.
+    pub nodes: Vec<PlacedNode>,
+    /// The shards by number.
+    pub shards: Vec<PlacedShard>,
+    /// What is wrong, in the order of pins and shards.
+    pub problems: Vec<PlacementProblem>,
+}
+
+/// A node that has been assigned to a host. Only pinned nodes already have a port and a name.
+#[derive(Debug, Clone)]
+struct AssignedNode {
+    host_index: usize,
+    pin: Option<Pin>,
+}
+
+/// Places a cluster. Without hosts the result has no nodes.
+pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
+    let host_table = HostTable::new(request.hosts);
+    let mut problems = Vec::new();
+    let pins = pins::valid_pins(request, &host_table, &mut problems);
+    if host_table.is_empty() {
+        return Placement { problems, ..Placement::default() };
+    }
+    let (shards, size) = (usize::from(request.shards), usize::from(request.replicas) + 1);
+    let groups = if pins.is_empty() {
+        let groups = place_without_pins(&host_table, shards, size);
+        let nodes = |group: Vec<usize>| {
+            group.into_iter().map(|host_index| AssignedNode { host_index, pin: None }).collect()
+        };
+        groups.into_iter().map(nodes).collect()
+    } else {
+        place_unpinned(&host_table, shards, size, &pins)
+    };
+    let mut layout_problems = Vec::new();
+    problem::find_colocated(&host_table, &groups, &mut layout_problems);
+    let slots = slots::assign(&groups, &mut layout_problems);
+    let (nodes, members) = assign_names_and_ports(request, &host_table, groups, &mut layout_problems);
+    // After an invalid pin, other problems are just consequences.
+    if problems.is_empty() {
+        problems = layout_problems;
+    }
+    let shards = members
+        .into_iter()
+        .zip(slots)
+        .zip(1..)
+        .map(|((nodes, slots), number)| PlacedShard { number, nodes, slots })
+        .collect();
+    Placement { nodes, shards, problems }
+}
+
+/// Places a cluster that has no pins. Returns the hosts of each shard, the primary's first.
+fn place_without_pins(host_table: &HostTable, shards: usize, size: usize) -> Vec<Vec<usize>> {
+    let loads = loads::loads(host_table, shards, size);
+    let initial = round_robin::round_robin(host_table, &loads, shards);
+    let mut groups = primaries::choose(host_table, initial);
+    for domain_of in [&host_table.zone_of, &host_table.machine_of] {
+        if primaries::colocated_pairs(domain_of, &groups) > 0
+            && let Some(separated) = separate::separate(host_table, domain_of, &loads, shards, size)
+        {
+            groups = separated;
+            break;
+        }
+    }
+    // The primary of shard 1 is on the first host, that of shard 2 on the next, as people expect.
+    let mut groups = interleave(host_table, groups);
+    for group in &mut groups {
+        group[1..].sort_unstable();
+    }
+    groups
+}
+
+/// Orders shards so that their primaries cycle through the hosts in spec order.
+fn interleave(host_table: &HostTable, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+    let mut seen = vec![0usize; host_table.len()];
+    let mut keyed: Vec<_> = groups
+        .into_iter()
+        .map(|group| {
+            let primary = group[0];
+            seen[primary] += 1;
+            (seen[primary], primary, group)
+        })
+        .collect();
+    keyed.sort();
+    keyed.into_iter().map(|(_, _, group)| group).collect()
+}
+
+/// Assigns ports and names. Ports count up from the base port, first for primaries, then for replicas.
+fn assign_names_and_ports(
+    request: &PlacementRequest<'_>,
+    host_table: &HostTable,
+    groups: Vec<Vec<AssignedNode>>,
+    problems: &mut Vec<PlacementProblem>,
+) -> (Vec<PlacedNode>, Vec<Vec<usize>>) {
+    let mut allocator = pins::PortAllocator::new(request, host_table, groups.iter().flatten());
+    let primaries: Vec<_> =
+        groups.iter().map(|group| group.first().map(|node| allocator.allocate(node))).collect();
+    let (mut nodes, mut members) = (Vec::new(), Vec::new());
+    for ((group, primary), shard) in groups.into_iter().zip(primaries).zip(1..) {
+        let replicas: Vec<_> = group.iter().skip(1).map(|node| allocator.allocate(node)).collect();
+        let first = nodes.len();
+        for (index, (assigned, (name, port))) in
+            group.into_iter().zip(primary.into_iter().chain(replicas)).enumerate()
+        {
+            let role = if index == 0 { PinRole::Primary } else { PinRole::Replica };
+            let pin = assigned.pin.map(|pin| pin.name);
+            nodes.push(PlacedNode { name, host: host_table.id(assigned.host_index), port, shard, role, pin });
+        }
+        members.push((first..nodes.len()).collect());
+    }
+    problems.extend(allocator.exhausted());
+    (nodes, members)
+}

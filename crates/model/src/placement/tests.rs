@@ -1,0 +1,553 @@
+//! Checks the goals of placement on all small clusters and on random larger ones.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::Span;
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, VersionRange};
+use proptest::prelude::*;
+
+use super::*;
+use crate::placement::report::pins_table;
+use crate::spec::{HostSpec, Spec};
+use crate::testing::decode_spec;
+use crate::{Deployment, Host, Node, NodeId, Settings, Shard, ShardId, Topology};
+
+/// A machine and a zone for each host; hosts may be listed again.
+#[derive(Debug, Clone)]
+struct TestHosts {
+    names: Vec<String>,
+    addresses: Vec<String>,
+    zones: Vec<Option<String>>,
+    list: Vec<usize>,
+}
+
+impl TestHosts {
+    /// Hosts as `(machine, zone)`; zone 0 means none.
+    fn new(hosts: &[(usize, usize)], list: Vec<usize>) -> Self {
+        TestHosts {
+            names: (0..hosts.len()).map(|host| format!("h{host}")).collect(),
+            addresses: hosts.iter().map(|(machine, _)| format!("10.0.0.{machine}")).collect(),
+            zones: hosts.iter().map(|(_, zone)| (*zone > 0).then(|| format!("z{zone}"))).collect(),
+            list,
+        }
+    }
+
+    fn hosts(&self) -> Vec<PlacementHost<'_>> {
+        let host = |&host: &usize| PlacementHost {
+            id: HostId(host),
+            name: &self.names[host],
+            address: &self.addresses[host],
+            zone: self.zones[host].as_deref(),
+        };
+        self.list.iter().map(host).collect()
+    }
+
+    fn place(&self, shards: u16, replicas: u16, pins: &NameMap<PinSpec>) -> Placement {
+        place(&PlacementRequest { hosts: &self.hosts(), shards, replicas, base_port: 7000, pins })
+    }
+
+    fn place_without_pins(&self, shards: u16, replicas: u16) -> Placement {
+        self.place(shards, replicas, &NameMap::default())
+    }
+
+    fn machine(&self, host: HostId) -> String {
+        self.addresses[host.0].clone()
+    }
+
+    fn zone(&self, host: HostId) -> String {
+        let hosts = (0..self.names.len()).filter(|&other| self.list.contains(&other));
+        let mut declared = self
+            .list
+            .iter()
+            .copied()
+            .chain(hosts)
+            .filter(|&other| self.addresses[other] == self.addresses[host.0]);
+        declared.find_map(|other| self.zones[other].clone()).unwrap_or_else(|| self.machine(host))
+    }
+
+    /// The number of replicas in the same failure domain as their primary.
+    fn colocated_pairs(&self, placement: &Placement, domain: impl Fn(&Self, HostId) -> String) -> usize {
+        let domain_of = |node: usize| domain(self, placement.nodes[node].host);
+        let shared = |shard: &PlacedShard| {
+            shard.nodes[1..].iter().filter(|&&n| domain_of(n) == domain_of(shard.nodes[0])).count()
+        };
+        placement.shards.iter().map(shared).sum()
+    }
+
+    fn entries_per_domain(&self, domain: impl Fn(&Self, HostId) -> String) -> Vec<usize> {
+        let mut counts = std::collections::BTreeMap::new();
+        for &host in &self.list {
+            *counts.entry(domain(self, HostId(host))).or_insert(0) += 1;
+        }
+        counts.into_values().collect()
+    }
+}
+
+/// Brute force: whether any assignment keeps all replicas out of their primary's failure domain.
+fn is_separable(remaining: &mut [usize], shards: usize, replicas: usize) -> bool {
+    fn replicate(
+        remaining: &mut [usize],
+        primary_domain: usize,
+        from: usize,
+        unassigned: usize,
+        shards: usize,
+        replicas: usize,
+    ) -> bool {
+        if unassigned == 0 {
+            return is_separable(remaining, shards - 1, replicas);
+        }
+        (from..remaining.len()).any(|domain| {
+            if domain == primary_domain || remaining[domain] == 0 {
+                return false;
+            }
+            remaining[domain] -= 1;
+            let found = replicate(remaining, primary_domain, domain, unassigned - 1, shards, replicas);
+            remaining[domain] += 1;
+            found
+        })
+    }
+    if shards == 0 {
+        return true;
+    }
+    (0..remaining.len()).any(|domain| {
+        if remaining[domain] == 0 {
+            return false;
+        }
+        remaining[domain] -= 1;
+        let found = replicate(remaining, domain, 0, replicas, shards, replicas);
+        remaining[domain] += 1;
+        found
+    })
+}
+
+fn assert_valid(fleet: &TestHosts, placement: &Placement, shards: u16, replicas: u16) {
+    let size = usize::from(replicas) + 1;
+    assert_eq!(placement.nodes.len(), usize::from(shards) * size);
+    assert!(placement.shards.iter().all(|shard| shard.nodes.len() == size));
+    let mut endpoints: Vec<_> = placement.nodes.iter().map(|n| (fleet.machine(n.host), n.port)).collect();
+    let mut names: Vec<_> = placement.nodes.iter().map(|n| n.name.clone()).collect();
+    for count in [
+        endpoints.len(),
+        {
+            endpoints.sort();
+            endpoints.dedup();
+            endpoints.len()
+        },
+        {
+            names.sort();
+            names.dedup();
+            names.len()
+        },
+    ] {
+        assert_eq!(count, placement.nodes.len(), "{placement:?}");
+    }
+}
+
+/// Asserts that replicas are kept off their primary's machine and zone whenever possible, for a host list with exactly
+/// one entry for each node.
+fn assert_separated_if_possible(fleet: &TestHosts, shards: u16, replicas: u16) {
+    let placement = fleet.place_without_pins(shards, replicas);
+    assert_valid(fleet, &placement, shards, replicas);
+    for host in 0..fleet.names.len() {
+        let listed = fleet.list.iter().filter(|&&other| other == host).count();
+        assert_eq!(placement.nodes.iter().filter(|n| n.host.0 == host).count(), listed, "{fleet:?}");
+    }
+    for domain in [TestHosts::machine, TestHosts::zone] {
+        let mut counts = fleet.entries_per_domain(domain);
+        let possible = is_separable(&mut counts, shards.into(), replicas.into());
+        let pairs = fleet.colocated_pairs(&placement, domain);
+        assert!(!possible || pairs == 0, "{pairs} pairs: {fleet:?} {shards}×{replicas} {placement:?}");
+    }
+}
+
+/// All ways to split `nodes` into `parts` numbers, in descending order.
+fn partitions(nodes: usize, parts: usize, max: usize) -> Vec<Vec<usize>> {
+    if parts == 0 {
+        return if nodes == 0 { vec![vec![]] } else { vec![] };
+    }
+    let first = (0..=max.min(nodes)).rev();
+    let extend = |first: usize| {
+        let rests = partitions(nodes - first, parts - 1, first);
+        rests.into_iter().map(move |rest| [vec![first], rest].concat())
+    };
+    first.flat_map(extend).collect()
+}
+
+#[test]
+fn every_small_list_is_separated_if_possible() {
+    let mut cases = 0;
+    for (shards, replicas) in
+        [(1, 1), (2, 1), (3, 1), (4, 1), (1, 2), (2, 2), (3, 2), (1, 3), (2, 3), (3, 3), (2, 5)]
+    {
+        let nodes = usize::from(shards * (replicas + 1));
+        for counts in partitions(nodes, 4, nodes) {
+            let list: Vec<usize> =
+                counts.iter().enumerate().flat_map(|(host, &n)| std::iter::repeat_n(host, n)).collect();
+            // The zone of each of the four hosts; 0 means none.
+            for zones in [
+                [0, 0, 0, 0],
+                [1, 1, 2, 2],
+                [1, 2, 2, 2],
+                [1, 1, 1, 2],
+                [1, 2, 3, 3],
+                [1, 1, 1, 1],
+                [1, 2, 1, 2],
+            ] {
+                let hosts: Vec<_> = zones.into_iter().enumerate().collect();
+                assert_separated_if_possible(&TestHosts::new(&hosts, list.clone()), shards, replicas);
+                cases += 1;
+            }
+        }
+    }
+    assert!(cases > 1000, "{cases}");
+}
+
+fn arbitrary_hosts(max: usize) -> impl Strategy<Value = TestHosts> {
+    (
+        proptest::collection::vec((0..max, 0..4usize), 1..=max),
+        proptest::collection::vec(any::<prop::sample::Index>(), 1..12),
+    )
+        .prop_map(|(hosts, list)| {
+            let mut all: Vec<usize> = (0..hosts.len()).collect();
+            all.extend(list.iter().map(|index| index.index(hosts.len())));
+            TestHosts::new(&hosts, all)
+        })
+}
+
+proptest! {
+    #[test]
+    fn exact_lists_are_separated_if_possible(
+        hosts in proptest::collection::vec((0..6usize, 0..4usize), 1..7),
+        shards in 1..5u16, replicas in 0..4u16,
+        picks in proptest::collection::vec(any::<prop::sample::Index>(), 16),
+    ) {
+        let nodes = usize::from(shards * (replicas + 1));
+        let list = picks[..nodes.min(16)].iter().map(|pick| pick.index(hosts.len())).collect();
+        assert_separated_if_possible(&TestHosts::new(&hosts, list), shards, replicas);
+    }
+
+    #[test]
+    fn lists_without_one_entry_per_node_are_always_separated(fleet in arbitrary_hosts(6), shards in 1..8u16, replicas in 1..6u16) {
+        let placement = fleet.place_without_pins(shards, replicas);
+        assert_valid(&fleet, &placement, shards, replicas);
+        if fleet.list.len() != placement.nodes.len() {
+            for domain in [TestHosts::machine, TestHosts::zone] {
+                let several = fleet.entries_per_domain(domain).len() > 1;
+                prop_assert!(!several || fleet.colocated_pairs(&placement, domain) == 0, "{placement:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn uniform_clusters_are_balanced(zones in 1..5usize, hosts_per_zone in 1..5usize, rounds in 1..4usize, replicas in 1..4u16) {
+        let hosts: Vec<_> = (0..zones * hosts_per_zone).map(|host| (host, 1 + host / hosts_per_zone)).collect();
+        let size = usize::from(replicas) + 1;
+        let shards = u16::try_from(zones * hosts_per_zone * rounds).unwrap();
+        // Skip shards so large that separating their replicas needs an uneven split.
+        if size > zones * hosts_per_zone || (size > zones && size > 2 && zones > 1) {
+            return Ok(());
+        }
+        let fleet = TestHosts::new(&hosts, (0..hosts.len()).collect());
+        let placement = fleet.place_without_pins(shards, replicas);
+        let count = |domain: fn(&TestHosts, HostId) -> String, only_primaries: bool| {
+            let mut counts = std::collections::BTreeMap::new();
+            for host in 0..hosts.len() {
+                counts.insert(domain(&fleet, HostId(host)), 0);
+            }
+            for node in placement.nodes.iter().filter(|node| !only_primaries || node.role == PinRole::Primary) {
+                *counts.entry(domain(&fleet, node.host)).or_insert(0) += 1;
+            }
+            counts.values().max().unwrap() - counts.values().min().unwrap()
+        };
+        prop_assert!(count(TestHosts::machine, false) <= 1);
+        prop_assert!(count(TestHosts::zone, true) <= 1, "{placement:?}");
+    }
+
+    #[test]
+    fn pins_stay_and_the_other_nodes_are_separated(
+        fleet in arbitrary_hosts(5), shards in 1..6u16, replicas in 1..4u16, added_shards in 0..3u16,
+        kept in proptest::collection::vec(any::<bool>(), 24),
+    ) {
+        let first = fleet.place_without_pins(shards, replicas);
+        let text: String = first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep).map(|(n, _)| pin_line(&fleet, n, "")).collect();
+        let spec = spec(&format!("[redis.c.pins]\n{text}"));
+        let second = fleet.place(shards + added_shards, replicas, pins(&spec));
+        assert_valid(&fleet, &second, shards + added_shards, replicas);
+        for (node, _) in first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep) {
+            let same = second.nodes.iter().find(|other| other.name == node.name).unwrap();
+            prop_assert_eq!((same.host, same.port, same.shard, same.role), (node.host, node.port, node.shard, node.role));
+        }
+        let free = fleet.list.len() != second.nodes.len() && fleet.colocated_pairs(&first, TestHosts::machine) == 0;
+        if free && fleet.entries_per_domain(TestHosts::machine).len() > usize::from(replicas) {
+            prop_assert_eq!(fleet.colocated_pairs(&second, TestHosts::machine), 0, "{:?}", second);
+        }
+    }
+
+    #[test]
+    fn a_single_missing_pin_is_restored(fleet in arbitrary_hosts(5), shards in 1..5u16, replicas in 1..3u16, lost in any::<prop::sample::Index>()) {
+        let first = fleet.place_without_pins(shards, replicas);
+        let lost = lost.index(first.nodes.len());
+        let text: String =
+            first.nodes.iter().enumerate().filter(|(index, _)| *index != lost).map(|(_, n)| pin_line(&fleet, n, "")).collect();
+        let spec = spec(&format!("[redis.c.pins]\n{text}"));
+        let second = fleet.place(shards, replicas, pins(&spec));
+        for domain in [TestHosts::machine, TestHosts::zone] {
+            prop_assert!(fleet.colocated_pairs(&second, domain) <= fleet.colocated_pairs(&first, domain));
+        }
+    }
+}
+
+fn pin_line(fleet: &TestHosts, node: &PlacedNode, rest: &str) -> String {
+    let (host, port, shard, role) = (&fleet.names[node.host.0], node.port, node.shard, node.role.name());
+    format!(
+        "{} = {{ host = \"{host}\", port = {port}, shard = {shard}, role = \"{role}\"{rest} }}\n",
+        node.name
+    )
+}
+
+fn spec(text: &str) -> Spec {
+    let head = "format = 1\nname = \"x\"\n[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\n";
+    decode_spec(&format!("{head}{text}")).0
+}
+
+fn pins(spec: &Spec) -> &NameMap<PinSpec> {
+    &spec.redis.get("c").unwrap().value.pins
+}
+
+fn describe(fleet: &TestHosts, placement: &Placement) -> Vec<String> {
+    let show = |node: &PlacedNode| format!("{} {} {}", node.shard, node.role.name(), node.name);
+    assert!(fleet.list.len() < 20);
+    placement.nodes.iter().map(show).collect()
+}
+
+#[test]
+fn three_hosts_three_shards() {
+    let fleet = TestHosts::new(&[(0, 1), (1, 2), (2, 3)], vec![0, 1, 2]);
+    assert_eq!(
+        describe(&fleet, &fleet.place_without_pins(3, 1)),
+        [
+            "1 primary h0-7000",
+            "1 replica h1-7001",
+            "2 primary h1-7000",
+            "2 replica h2-7001",
+            "3 primary h2-7000",
+            "3 replica h0-7001",
+        ]
+    );
+}
+
+#[test]
+fn primaries_use_every_zone_even_if_the_first_has_room() {
+    let hosts: Vec<_> = (0..9).map(|host| (host, 1 + host / 3)).collect();
+    let fleet = TestHosts::new(&hosts, (0..9).collect());
+    let placement = fleet.place_without_pins(3, 1);
+    let zones: std::collections::BTreeSet<_> =
+        placement.shards.iter().map(|shard| fleet.zone(placement.nodes[shard.nodes[0]].host)).collect();
+    assert_eq!(zones.len(), 3);
+}
+
+#[test]
+fn a_cluster_on_one_machine_is_not_reported() {
+    let fleet = TestHosts::new(&[(0, 0)], vec![0]);
+    let placement = fleet.place_without_pins(3, 1);
+    assert_eq!(placement.problems.len(), 3);
+    let span = Span::default();
+    assert!(placement.problems.iter().all(|problem| problem.diagnostic("c", span, &[]).is_none()));
+    let ports: Vec<_> = placement.nodes.iter().map(|node| node.port).collect();
+    assert_eq!(ports, [7000, 7003, 7001, 7004, 7002, 7005]);
+}
+
+#[test]
+fn unavoidable_colocation_is_reported() {
+    let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 0, 0, 1]);
+    let problems = fleet.place_without_pins(2, 1).problems;
+    assert!(
+        matches!(problems.as_slice(), [PlacementProblem::SharedMachine { only_machine: false, .. }]),
+        "{problems:?}"
+    );
+}
+
+#[test]
+fn hosts_on_one_machine_share_its_ports() {
+    let fleet = TestHosts::new(&[(0, 0), (0, 0), (1, 0)], vec![0, 1, 2, 2]);
+    let placement = fleet.place_without_pins(2, 1);
+    assert_valid(&fleet, &placement, 2, 1);
+    assert_eq!(placement.problems, []);
+}
+
+#[test]
+fn a_thousand_nodes_can_be_placed() {
+    let hosts: Vec<_> = (0..200).map(|host| (host, 1 + host % 5)).collect();
+    for list in [(0..200).collect(), (0..1000).map(|index| index % 200).collect::<Vec<_>>()] {
+        let fleet = TestHosts::new(&hosts, list);
+        let placement = fleet.place_without_pins(500, 1);
+        assert_eq!(placement.problems, []);
+        let rows: String = placement.nodes.iter().skip(100).map(|node| pin_line(&fleet, node, "")).collect();
+        let spec = spec(&format!("[redis.c.pins]\n{rows}"));
+        let again = fleet.place(500, 1, pins(&spec));
+        assert_eq!(fleet.colocated_pairs(&again, TestHosts::machine), 0);
+    }
+}
+
+#[test]
+fn running_out_of_ports_is_reported() {
+    let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 1]);
+    let hosts = fleet.hosts();
+    let pins = NameMap::default();
+    let placement =
+        place(&PlacementRequest { hosts: &hosts, shards: 3, replicas: 1, base_port: 55_534, pins: &pins });
+    assert_eq!(
+        placement.problems.iter().filter(|p| matches!(p, PlacementProblem::NoPortsLeft { .. })).count(),
+        2
+    );
+}
+
+#[test]
+fn each_bad_pin_is_one_problem() {
+    let fleet = TestHosts::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
+    let good = "a = { host = \"h0\", port = 7000, shard = 1, role = \"primary\", slots = \"0-5\" }\n";
+    let problem = |bad: &str| {
+        let spec = spec(&format!("[redis.c.pins]\n{good}{bad}\n"));
+        let mut problems = fleet.place(3, 1, pins(&spec)).problems;
+        assert_eq!(problems.len(), 1, "{bad}: {problems:?}");
+        let span = Span::default();
+        problems.remove(0).diagnostic("c", span, &["h0", "h1", "h2"]).unwrap().title
+    };
+    let cases = [
+        ("b = { host = \"h9\", port = 7000, shard = 2, role = \"primary\" }", "not a host of the deployment"),
+        (
+            "b = { host = \"h0\", port = 7000, shard = 2, role = \"primary\" }",
+            "the same port of the same machine, 7000",
+        ),
+        (
+            "b = { host = \"h1\", port = 7000, shard = 4, role = \"primary\" }",
+            "pinned to shard 4, but there are only 3",
+        ),
+        (
+            "b = { host = \"h1\", port = 7000, shard = 1, role = \"primary\" }",
+            "both pinned as primary of shard 1",
+        ),
+        (
+            "b = { host = \"h1\", port = 7000, shard = 1, role = \"replica\" }\n\
+             c = { host = \"h2\", port = 7000, shard = 1, role = \"replica\" }",
+            "one replica too many",
+        ),
+        (
+            "b = { host = \"h1\", port = 7000, shard = 1, role = \"replica\", slots = \"7\" }",
+            "cannot have slots",
+        ),
+        ("b = { host = \"h1\", port = 7000, shard = 2, role = \"primary\", slots = \"x\" }", "are invalid"),
+        (
+            "b = { host = \"h1\", port = 7000, shard = 2, role = \"primary\", slots = \"4-9\" }",
+            "both have the slots 4-5",
+        ),
+        (
+            "b = { host = \"h0\", port = 7001, shard = 1, role = \"replica\" }",
+            "pinned to the machine of its primary `a`",
+        ),
+    ];
+    for (bad, expected) in cases {
+        let title = problem(bad);
+        assert!(title.contains(expected), "{title}");
+    }
+}
+
+#[test]
+fn all_slots_must_be_assigned() {
+    let fleet = TestHosts::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
+    let place = |slots: [&str; 3], shards| {
+        let row = |(index, slots): (usize, &&str)| {
+            format!(
+                "n{index} = {{ host = \"h{index}\", port = 7000, shard = {}, role = \"primary\", slots = \"{slots}\" }}\n",
+                index + 1
+            )
+        };
+        let rows: String = slots.iter().enumerate().map(row).collect();
+        let spec = spec(&format!("[redis.c.pins]\n{rows}"));
+        fleet.place(shards, 0, pins(&spec))
+    };
+    let gap = place(["0-5000", "5461-10922", "10923-16383"], 3);
+    assert!(
+        matches!(&gap.problems[..], [PlacementProblem::UnassignedSlots { slots, .. }] if slots.to_string() == "5001-5460")
+    );
+    // A fourth shard gets the remaining slots; no other slots move.
+    let grown = place(["0-5000", "5461-10922", "10923-16383"], 4);
+    assert_eq!((grown.problems.len(), grown.shards[3].slots.to_string()), (0, "5001-5460".into()));
+    let full = place(["0-5460", "5461-10922", "10923-16383"], 4);
+    assert!(matches!(&full.problems[..], [PlacementProblem::ShardWithoutSlots { shard: 4, .. }]));
+}
+
+/// A deployment as lowering creates it from a placement, with only the parts that pins need.
+fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Host>, Deployment) {
+    let record = spec.redis.get("c").unwrap();
+    let span = record.span;
+    let host = |(name, address): (&String, &String)| Host {
+        platform: crate::spec::Platform::Hosts,
+        name: Spanned::new(name.clone(), span),
+        address: Spanned::new(address.clone(), span),
+        spec: HostSpec {
+            address: None,
+            zone: None,
+            memory: None,
+            cpus: None,
+            sysctl: None,
+            transparent_hugepage: None,
+            swap: None,
+        },
+    };
+    let node = |node: &PlacedNode| Node {
+        id: NodeId(node.name.clone()),
+        host: node.host,
+        span,
+        port: node.port,
+        overrides: Settings::default(),
+    };
+    let shard = |shard: &PlacedShard| Shard {
+        id: ShardId(shard.number),
+        primary: shard.nodes[0],
+        replicas: shard.nodes[1..].to_vec(),
+        slots: shard.slots.clone(),
+    };
+    let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
+    let deployment = Deployment {
+        managed: None,
+        name: Spanned::new("c".to_owned(), span),
+        service: crate::Service::package_defaults(Engine::Redis, "c"),
+        target: Target::new(Engine::Redis, VersionRange::minor(7, 2), build),
+        version_span: span,
+        topology: Topology::Cluster { shards: placement.shards.iter().map(shard).collect() },
+        shared_settings: std::sync::Arc::default(),
+        nodes: placement.nodes.iter().map(node).collect(),
+        all_nodes_resolved: true,
+        spec_partially_parsed: false,
+        users: Vec::new(),
+        replication: None,
+        observer: None,
+        tls: None,
+        spec: std::sync::Arc::new(record.value.clone()),
+        invalid_settings: BTreeSet::new(),
+    };
+    (fleet.names.iter().zip(&fleet.addresses).map(host).collect(), deployment)
+}
+
+proptest! {
+    #[test]
+    fn written_pins_give_the_same_placement(fleet in arbitrary_hosts(6), shards in 1..9u16, replicas in 0..4u16) {
+        let first = fleet.place_without_pins(shards, replicas);
+        let (hosts, cluster) = deployment(&fleet, &first, &spec(""));
+        let text = pins_table(&hosts, &cluster);
+        prop_assert_eq!(text.lines().count(), first.nodes.len() + 1);
+        let read = spec(&text);
+        let second = fleet.place(shards, replicas, pins(&read));
+        let summary = |placement: &Placement| {
+            let node = |n: &PlacedNode| (n.shard, n.role == PinRole::Replica, n.name.clone(), n.host, n.port);
+            let mut nodes: Vec<_> = placement.nodes.iter().map(node).collect();
+            nodes.sort();
+            let slots: Vec<_> = placement.shards.iter().map(|shard| shard.slots.to_string()).collect();
+            (nodes, slots)
+        };
+        prop_assert_eq!(summary(&first), summary(&second));
+        let (hosts, cluster) = deployment(&fleet, &second, &read);
+        prop_assert_eq!(pins_table(&hosts, &cluster), text);
+    }
+}

@@ -1,0 +1,265 @@
+//! The container or unit around an existing server. Readers in `import` fill it in, and rules compare it with the
+//! server's settings.
+
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, Span, Spanned};
+use cachewright_servers::catalog::image::Image;
+
+/// What starts a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Platform {
+    /// Compose, or another way to run a container on one host.
+    #[default]
+    Docker,
+    /// A Dockerfile alone. Ports, mounts and limits are chosen when the image is run, so they are unknown.
+    Image,
+    Kubernetes,
+    Systemd,
+}
+
+/// An option is `None`, and a list is empty, if the input does not set it.
+#[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub struct Runtime {
+    pub platform: Platform,
+    /// `None` for a custom image or a unit.
+    pub image: Option<Spanned<&'static Image>>,
+    /// The variable that takes options, if the image's own script starts the server.
+    pub flags_variable: Option<&'static str>,
+    /// The field of an operator's resource that holds settings, or refers to them.
+    pub settings_field: Option<&'static str>,
+    /// The variable for its primary's password, if a variable of the image names that primary.
+    pub primary_password_variable: Option<&'static str>,
+    /// What an imported spec does with the users that an operator creates for itself.
+    pub operator_users_note: Option<&'static str>,
+    /// Whether an operator or chart creates the pod. Its mounts, ports and probes are then unknown.
+    pub is_managed: bool,
+    pub workload: Option<Spanned<Workload>>,
+    /// How many copies run from this declaration.
+    pub replicas: Option<Spanned<u32>>,
+    /// The number of shards in the cluster that an operator forms.
+    pub shards: Option<u32>,
+    pub network: Option<Spanned<NetworkMode>>,
+    pub ports: Vec<PublishedPort>,
+    /// In bytes.
+    pub memory_limit: Option<Spanned<u64>>,
+    /// The hard limit on file descriptors.
+    pub open_files_limit: Option<Spanned<u64>>,
+    pub mounts: Vec<Mount>,
+    /// Set if everything outside `mounts` is read-only.
+    pub read_only_root: Option<Span>,
+    pub probes: Vec<Probe>,
+    pub unit_type: Option<Spanned<UnitType>>,
+    /// The server's working directory at start.
+    pub working_dir: Option<PathBuf>,
+    /// The absolute path of the configuration file on the server's command line.
+    pub config_file: Option<Spanned<PathBuf>>,
+    /// Whether the container or unit ends when the server's command returns.
+    pub is_last_command: bool,
+    /// The command with which a shell starts the server as its child, without `exec` or a `trap`.
+    pub shell_parent: Option<Span>,
+    /// The names of variables that are set for this server alone and that nothing reads on the way to its start.
+    /// Empty if any step of the start is unknown.
+    pub unused_variables: Vec<Spanned<String>>,
+    /// Mounted or copied server configuration that the server never reads. Empty if any step of the start is unknown.
+    pub unused_config_files: Vec<Spanned<PathBuf>>,
+    /// The names of the directives that the image sets.
+    pub image_directives: Vec<Span>,
+    /// Passwords that reach the server as the text `$NAME`.
+    pub unexpanded_passwords: Vec<Span>,
+    /// Whether `unset-variable` reports that its password is empty.
+    pub has_unset_password: bool,
+    /// Whether the SQL database beside it keeps no data either.
+    pub is_in_disposable_stack: bool,
+    /// The names and keys of the Secrets that its variables come from.
+    pub secret_references: Vec<MappedText>,
+    /// Directives that need a directory which certainly does not exist.
+    pub missing_dirs: Vec<(&'static str, PathBuf)>,
+    /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
+    pub declares_default_user: bool,
+}
+
+impl Runtime {
+    /// A pod that is declared somewhere else.
+    pub fn managed() -> Self {
+        Runtime { platform: Platform::Kubernetes, is_managed: true, ..Runtime::default() }
+    }
+
+    pub fn is_container(&self) -> bool {
+        self.platform != Platform::Systemd
+    }
+
+    pub fn has_known_mounts(&self) -> bool {
+        self.platform != Platform::Image && !self.is_managed
+    }
+
+    /// Whether no other program shares its ports and its loopback interface.
+    pub fn is_alone_on_network(&self) -> bool {
+        self.is_container()
+            && self.has_known_mounts()
+            && self.network.is_none()
+            && self.is_last_command
+            && self.image.is_some()
+    }
+
+    /// The innermost mount that contains an absolute path.
+    pub fn mount_containing(&self, path: &Path) -> Option<&Mount> {
+        self.mounts.iter().filter(|mount| path.starts_with(&mount.path)).max_by_key(|mount| &mount.path)
+    }
+}
+
+/// The kind of Kubernetes resource that owns a pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::Display)]
+pub enum Workload {
+    Pod,
+    Deployment,
+    ReplicaSet,
+    ReplicationController,
+    StatefulSet,
+    DaemonSet,
+    Job,
+    CronJob,
+}
+
+/// A network other than a private one for this container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NetworkMode {
+    Host,
+    /// Other containers reach it on loopback, as in a pod.
+    Shared,
+    Disabled,
+    Unknown,
+}
+
+/// An entry of `ports` in Compose, or a port of a Service.
+#[derive(Debug, Clone, Copy)]
+pub struct PublishedPort {
+    /// The port in the container.
+    pub target: u16,
+    /// The port that clients use. `None` if it is assigned at start, or unknown.
+    pub published: Option<u16>,
+    pub is_udp: bool,
+    pub scope: PortScope,
+    pub span: Span,
+}
+
+/// Who can connect to a published port, from fewest to most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PortScope {
+    /// It depends on a value that we do not have.
+    Unknown,
+    /// Other pods, through a `ClusterIP` Service.
+    Cluster,
+    /// Processes on the host.
+    Loopback,
+    /// A network that the user chose: one private address of the host, or an internal load balancer.
+    Restricted,
+    /// Whoever can reach the host or node.
+    AllInterfaces,
+    LoadBalancer,
+}
+
+#[derive(Debug, Clone)]
+pub struct Mount {
+    /// The absolute path that the server sees.
+    pub path: PathBuf,
+    pub storage: Storage,
+    /// What identifies the storage: a volume, claim, host path or Secret, and a path in it.
+    pub source: Vec<MappedText>,
+    pub is_read_only: bool,
+    /// A single mounted file cannot be replaced by a rename.
+    pub is_single_file: bool,
+    /// Another server's mount of the same storage, or this one if replicas share it.
+    pub shared_with: Option<Span>,
+    pub span: Span,
+}
+
+impl Mount {
+    /// A writable directory that no other server uses.
+    pub fn new(path: PathBuf, storage: Storage, span: Span) -> Self {
+        Mount {
+            path,
+            storage,
+            is_read_only: false,
+            is_single_file: false,
+            shared_with: None,
+            source: Vec::new(),
+            span,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Storage {
+    /// Outlives the container: a named volume, a bind mount or a claim.
+    Persistent,
+    /// An `emptyDir` or an anonymous volume.
+    Ephemeral,
+    /// A tmpfs.
+    Memory,
+    /// A `ConfigMap`, a Secret, or their counterparts in Compose.
+    Config,
+    Unknown,
+}
+
+/// A health check whose target is known.
+#[derive(Debug, Clone)]
+pub struct Probe {
+    pub kind: ProbeKind,
+    pub action: ProbeAction,
+    pub span: Span,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum ProbeKind {
+    /// Docker's `healthcheck`.
+    #[strum(to_string = "health check")]
+    Health,
+    #[strum(to_string = "liveness probe")]
+    Liveness,
+    #[strum(to_string = "readiness probe")]
+    Readiness,
+    #[strum(to_string = "startup probe")]
+    Startup,
+}
+
+impl ProbeKind {
+    pub fn effect_of_failure(self) -> &'static str {
+        match self {
+            ProbeKind::Health => "the container is never healthy, so services that wait for it do not start",
+            ProbeKind::Readiness => "the pod is never ready, so its Services send it no clients",
+            ProbeKind::Liveness | ProbeKind::Startup => "Kubernetes keeps restarting the container",
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub enum ProbeAction {
+    Tcp {
+        port: u16,
+    },
+    Http {
+        port: u16,
+    },
+    /// A call of `redis-cli` or `valkey-cli`.
+    Cli {
+        port: u16,
+        uses_tls: bool,
+        /// False only if it certainly sends no password.
+        logs_in: bool,
+        /// Whether an error reply fails the probe; `None` if that is unknown.
+        checks_reply: Option<bool>,
+    },
+}
+
+/// `Type=` of a systemd service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UnitType {
+    /// Also `exec` and `idle`.
+    Simple,
+    Forking,
+    /// Also `notify-reload`.
+    Notify,
+    Other,
+}

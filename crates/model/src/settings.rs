@@ -1,0 +1,161 @@
+//! Typed settings with their origins.
+
+use std::fmt;
+use std::sync::Arc;
+
+use cachewright_diagnostic::Span;
+use cachewright_servers::catalog::Directive;
+use cachewright_servers::value::Value;
+
+use super::origin::Origin;
+use crate::spec::SecretRef;
+
+/// The value of a setting.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SettingValue {
+    /// A canonical value.
+    Value(Value),
+    /// The values of a repeatable directive (`rename-command`, `loadmodule`).
+    Values(Vec<Value>),
+    /// Untyped arguments, one list per line. Used for `sentinel` directives, module settings and memcached options
+    /// (one list per occurrence, empty for a flag).
+    Lines(Vec<Vec<String>>),
+    Secret(SecretRef),
+}
+
+/// Shows a secret as its reference, never its value.
+impl fmt::Display for SettingValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let texts: Vec<String> = match self {
+            SettingValue::Value(value) => return value.fmt(f),
+            SettingValue::Secret(secret) => return write!(f, "the secret {secret}"),
+            SettingValue::Values(values) => values.iter().map(ToString::to_string).collect(),
+            // A memcached flag has no argument.
+            SettingValue::Lines(lines) => {
+                let line =
+                    |args: &Vec<String>| if args.is_empty() { "on".to_owned() } else { args.join(" ") };
+                lines.iter().map(line).collect()
+            }
+        };
+        f.write_str(&texts.join("; "))
+    }
+}
+
+/// A setting of one node, or one that all nodes of a deployment share.
+#[derive(Debug, Clone)]
+pub struct Setting {
+    /// The canonical name in the target version.
+    pub name: String,
+    /// `None` unless it is a redis.conf directive.
+    pub directive: Option<&'static Directive>,
+    pub value: SettingValue,
+    pub origin: Origin,
+    /// `None` for derived values.
+    pub value_span: Option<Span>,
+    /// The origins of the values that it overrides, highest precedence first.
+    pub overridden: Vec<Origin>,
+}
+
+impl Setting {
+    /// `origin`, followed by the origins that it overrides.
+    pub fn origins(&self) -> impl Iterator<Item = Origin> {
+        std::iter::once(self.origin).chain(self.overridden.iter().copied())
+    }
+
+    /// The value as a TCP port; `None` for 0, which disables the listener.
+    pub fn port(&self) -> Option<u16> {
+        match self.value {
+            SettingValue::Value(Value::Integer(port)) => u16::try_from(port).ok().filter(|port| *port != 0),
+            _ => None,
+        }
+    }
+
+    /// The arguments of each line. Empty unless the value is stored as untyped lines.
+    pub fn lines(&self) -> &[Vec<String>] {
+        match &self.value {
+            SettingValue::Lines(lines) => lines,
+            _ => &[],
+        }
+    }
+
+    /// The first argument of [`Setting::lines`].
+    pub fn first_arg(&self) -> Option<&str> {
+        self.lines().first()?.first().map(String::as_str)
+    }
+
+    /// The reference, if the value is a secret.
+    pub fn secret(&self) -> Option<&SecretRef> {
+        match &self.value {
+            SettingValue::Secret(secret) => Some(secret),
+            _ => None,
+        }
+    }
+
+    /// Whether the value must never be shown.
+    pub fn is_secret(&self) -> bool {
+        matches!(self.value, SettingValue::Secret(_))
+            || self.directive.is_some_and(|directive| directive.secret)
+    }
+}
+
+/// Settings sorted by name, each name once.
+///
+/// Clones share their entries, so a profile is stored once however many deployments use it.
+#[derive(Debug, Clone, Default)]
+pub struct Settings(Vec<Arc<Setting>>);
+
+impl Settings {
+    /// Adds a setting, or replaces the one of the same name.
+    pub fn set(&mut self, setting: Setting) {
+        self.set_shared(Arc::new(setting));
+    }
+
+    /// Like [`Settings::set`], without copying the setting.
+    pub fn set_shared(&mut self, setting: Arc<Setting>) {
+        match self.search(&setting.name) {
+            Ok(index) => self.0[index] = setting,
+            Err(index) => self.0.insert(index, setting),
+        }
+    }
+
+    pub fn remove(&mut self, name: &str) -> Option<Arc<Setting>> {
+        Some(self.0.remove(self.search(name).ok()?))
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Setting> {
+        Some(&self.0[self.search(name).ok()?])
+    }
+
+    fn search(&self, name: &str) -> Result<usize, usize> {
+        self.0.binary_search_by(|setting| setting.name.as_str().cmp(name))
+    }
+
+    /// Iterates in name order.
+    pub fn list(&self) -> impl Iterator<Item = &Setting> {
+        self.0.iter().map(AsRef::as_ref)
+    }
+
+    /// The name and first argument of each untyped line, such as the options on a memcached command line.
+    pub fn arguments(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+        self.list().flat_map(|setting| {
+            let lines = setting.lines().iter();
+            lines.map(|line| (setting.name.as_str(), line.first().map(String::as_str)))
+        })
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Merges `overrides` over `self`, in name order.
+    pub(crate) fn with_overrides<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
+        let inherited = self.list().filter(|setting| overrides.get(&setting.name).is_none());
+        let mut all: Vec<&Setting> = inherited.chain(overrides.list()).collect();
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        all.into_iter()
+    }
+}

@@ -1,0 +1,152 @@
+//! Fills in what a keyspace does not declare, with the least and the most that is plausible.
+
+use super::Bound;
+use super::group::KeyGroup;
+use crate::spec::{DataType, KeyTemplate, ParameterType, Scores, Sizes};
+use crate::{Keyspace, Tag};
+
+/// The length of a parameter that is text: from a short name to a UUID.
+const TEXT_PARAMETER: [u64; 2] = [8, 36];
+/// The most digits of a parameter that is a number.
+const MAX_DIGITS: u64 = 10;
+const FIELD_SIZE: [u64; 2] = [4, 20];
+/// The element sizes to try if only the size of the whole value is known. 65 is too long for the compact encodings.
+const ELEMENT_SIZES: [u64; 4] = [8, 64, 65, 4096];
+const UUID_BYTES: u64 = 36;
+/// In the format of the rendered client: a version, the header line with one version, and what a hash adds to that
+/// besides the names of its fields.
+const VERSION_BYTES: u64 = 16;
+const HEADER_BYTES: u64 = 21;
+const HASH_INDEX_BYTES: u64 = 15;
+
+/// What is missing for an estimate of a keyspace, as keys of the spec. `None` if an estimate is possible.
+pub(super) fn required(keyspace: &Keyspace) -> Option<&'static str> {
+    let spec = &keyspace.spec;
+    match keyspace.data_type.value {
+        DataType::Json => Some("a type that is not from a module"),
+        _ if spec.entries.is_none() && keyspace.key.parameters().next().is_some() => Some("`entries`"),
+        DataType::Hyperloglog => None,
+        _ if spec.value_size.is_some() => None,
+        DataType::String | DataType::Bitmap => Some("`value-size`"),
+        _ if elements(keyspace).is_some() && spec.element_size.is_some() => None,
+        _ => Some("`elements` and `element-size`"),
+    }
+}
+
+/// The keys of the spec that would narrow the estimate, most important first.
+pub(super) fn missing(keyspace: &Keyspace) -> Vec<&'static str> {
+    let (spec, data_type) = (&keyspace.spec, keyspace.data_type.value);
+    let keys = [
+        ("elements", data_type.has_elements() && elements(keyspace).is_none() && spec.element_size.is_none()),
+        ("field-size", matches!(data_type, DataType::Hash | DataType::Stream) && spec.field_size.is_none()),
+        ("scores", data_type == DataType::Zset && spec.scores.is_none()),
+        ("key-size", spec.key_size.is_none() && keyspace.key.parameters().next().is_some()),
+    ];
+    keys.into_iter().filter_map(|(key, is_missing)| is_missing.then_some(key)).collect()
+}
+
+/// The declared number of elements. A hash with a list of sizes has one field for each.
+fn elements(keyspace: &Keyspace) -> Option<Sizes> {
+    let fields = keyspace.spec.element_size.as_ref().map(|sizes| sizes.ranges().len() as u64);
+    let fields = fields.filter(|count| *count > 1 && keyspace.data_type.value == DataType::Hash);
+    keyspace.spec.elements.as_ref().map(|elements| elements.value.clone()).or(fields.map(Sizes::from))
+}
+
+/// The shapes that `count` of the keyspace's keys may have. There is only one if their elements are declared.
+pub(super) fn shapes(keyspace: &Keyspace, count: u64, bound: Bound, has_client: bool) -> Vec<KeyGroup> {
+    let (spec, data_type) = (&keyspace.spec, keyspace.data_type.value);
+    let envelope = has_client.then(|| {
+        let listed: u64 = keyspace.value_tags().map(|tag| 1 + version_key_length(keyspace, tag, bound)).sum();
+        HEADER_BYTES + VERSION_BYTES * keyspace.tags.len() as u64 + listed
+    });
+    let field_size = match (&spec.field_size, data_type) {
+        (Some(size), _) => size.value.clone(),
+        (None, DataType::Hash | DataType::Stream) => bound.pick(FIELD_SIZE).into(),
+        _ => 0.into(),
+    };
+    let scores = match (spec.scores, data_type) {
+        (_, DataType::Geo) => Scores::Milliseconds,
+        (Some(scores), _) => scores.value,
+        _ => bound.pick([Scores::Integers, Scores::Floats]),
+    };
+    let shape = |(elements, element_size): (Sizes, Sizes)| KeyGroup {
+        count,
+        data_type,
+        key_size: key_size(keyspace, bound),
+        has_ttl: spec.ttl.is_some(),
+        header_size: envelope.filter(|_| data_type == DataType::Hash).map(|envelope| {
+            envelope + HASH_INDEX_BYTES + elements.mean().saturating_mul(field_size.mean() + 3).min(1 << 40)
+        }),
+        elements,
+        element_size: match (envelope, data_type) {
+            (Some(envelope), DataType::String) => element_size.map(|size| size + envelope),
+            // SETBIT doubles a string that is too short, or adds 1 MB.
+            (_, DataType::Bitmap) => element_size.map(|size| size + bound.pick([0, size.min(1 << 20)])),
+            _ => element_size,
+        },
+        field_size: field_size.clone(),
+        is_numeric: spec.numeric.is_some_and(|numeric| numeric.value)
+            && !(has_client && data_type == DataType::String),
+        scores,
+    };
+    let name = if data_type == DataType::Hash { field_size.mean() } else { 0 };
+    counts_and_sizes(keyspace, name).into_iter().map(shape).collect()
+}
+
+/// Each possible number of elements with their size. The name of each adds `name` bytes to the value.
+fn counts_and_sizes(keyspace: &Keyspace, name: u64) -> Vec<(Sizes, Sizes)> {
+    let (spec, data_type) = (&keyspace.spec, keyspace.data_type.value);
+    let whole = spec.value_size.as_ref().map_or(0.into(), |size| size.value.clone());
+    let split = |size: Sizes| {
+        let fields = if data_type == DataType::Stream { size.ranges().len() as u64 } else { 1 };
+        (whole.map(|whole| whole / (fields * size.mean() + name).max(1)), size)
+    };
+    match (elements(keyspace), spec.element_size.as_ref().map(|size| size.value.clone())) {
+        _ if !data_type.has_elements() => vec![(1.into(), whole)],
+        (None, _) if data_type == DataType::Hyperloglog => {
+            vec![(1.into(), 0.into()), (u64::from(u32::MAX).into(), 0.into())]
+        }
+        (Some(count), Some(size)) => vec![(count, size)],
+        (Some(count), None) => {
+            let size = (whole.mean() / count.mean().max(1)).saturating_sub(name);
+            vec![(count, size.into())]
+        }
+        (None, Some(size)) => vec![split(size)],
+        (None, None) => ELEMENT_SIZES.map(|size| split(size.min(whole.mean()).into())).into(),
+    }
+}
+
+fn key_size(keyspace: &Keyspace, bound: Bound) -> Sizes {
+    let declared = keyspace.spec.key_size.as_ref().map(|size| size.value.clone());
+    declared.unwrap_or_else(|| key_length(keyspace, &keyspace.key, bound).into())
+}
+
+fn key_length(keyspace: &Keyspace, key: &KeyTemplate, bound: Bound) -> u64 {
+    let digits =
+        u64::from(keyspace.entries().ilog10()).max(1) / keyspace.key.parameters().count().max(1) as u64;
+    let parameter = |(_, kind)| match kind {
+        ParameterType::Str => bound.pick(TEXT_PARAMETER),
+        ParameterType::Int => bound.pick([digits.max(1), digits.max(MAX_DIGITS)]),
+        ParameterType::Uuid => UUID_BYTES,
+    };
+    key.substitute(|_, _| "").len() as u64 + key.parameters().map(parameter).sum::<u64>()
+}
+
+fn version_key_length(keyspace: &Keyspace, tag: &Tag, bound: Bound) -> u64 {
+    key_length(keyspace, &tag.key, bound) + tag.suffix().len() as u64
+}
+
+/// The keys with versions that the rendered client stores for `count` entries.
+pub(super) fn helper_keys(keyspace: &Keyspace, count: u64, bound: Bound) -> Vec<KeyGroup> {
+    let versions = |count, key_size| KeyGroup::strings(count, key_size, VERSION_BYTES.into(), true);
+    let tags = keyspace.tags.iter().map(|tag| {
+        let count = match tag.key.parameters().count() {
+            0 => 1,
+            all if all == keyspace.key.parameters().count() && !tag.is_from_value => count,
+            _ => bound.pick([1, count]),
+        };
+        versions(count, version_key_length(keyspace, tag, bound).into())
+    });
+    tags.chain([versions(count, key_size(keyspace, bound).map(|size| size + "#version".len() as u64))])
+        .collect()
+}

@@ -1,0 +1,81 @@
+//! Finds keyspaces that would be much smaller with higher limits for the compact encoding.
+
+use super::redis::{Limits, Store};
+use super::{Bound, assumptions, bytes_per_entry, known_and_unknown, stores};
+use crate::spec::DataType;
+use crate::{Deployment, Keyspace, Model};
+
+/// Each command searches a compact collection from its start, and each write copies it. So higher limits cost
+/// CPU time, and are not suggested.
+const MAX_LIMITS: Limits = Limits { entries: 1024, value: 1024 };
+const MAX_COMPACT_BYTES: f64 = 32_768.0;
+
+/// A change of settings that makes a keyspace smaller.
+#[derive(Debug)]
+pub struct Saving<'m> {
+    pub keyspace: &'m Keyspace,
+    /// The bytes of all its keys now, and with the change.
+    pub before: f64,
+    pub after: f64,
+    /// The most elements of a key, if that is above the limit.
+    pub elements: Option<Raise>,
+    /// The length of the longest element, if that is above the limit.
+    pub length: Option<Raise>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Raise {
+    /// An alias of the setting.
+    pub setting: &'static str,
+    /// What the keyspace needs.
+    pub needed: u64,
+    /// The value to set.
+    pub limit: u64,
+}
+
+pub fn savings<'m>(model: &'m Model, deployment: &'m Deployment) -> Vec<Saving<'m>> {
+    let Some([store, _]) = stores(model, deployment) else { return Vec::new() };
+    known_and_unknown(model, &deployment.name)
+        .0
+        .into_iter()
+        .filter_map(|keyspace| saving(&store, keyspace))
+        .collect()
+}
+
+fn saving<'m>(store: &Store, keyspace: &'m Keyspace) -> Option<Saving<'m>> {
+    let [shape] = &assumptions::shapes(keyspace, 1, Bound::High, keyspace.is_cached())[..] else {
+        return None;
+    };
+    let mut raised = store.clone();
+    let (limits, [entries, value]) = match shape.data_type {
+        DataType::Hash => (&mut raised.hash, ["hash-max-ziplist-entries", "hash-max-ziplist-value"]),
+        DataType::Zset | DataType::Geo => {
+            (&mut raised.zset, ["zset-max-ziplist-entries", "zset-max-ziplist-value"])
+        }
+        DataType::Set if !shape.is_numeric => {
+            (&mut raised.set, ["set-max-listpack-entries", "set-max-listpack-value"])
+        }
+        _ => return None,
+    };
+    let raise = |setting, limit: &mut u64, needed: u64, max| {
+        (needed > *limit && needed <= max).then(|| {
+            *limit = needed.next_power_of_two();
+            Raise { setting, needed, limit: *limit }
+        })
+    };
+    let most = shape.elements.largest() + u64::from(shape.header_size.is_some());
+    let longest =
+        shape.element_size.largest().max(shape.field_size.largest()).max(shape.header_size.unwrap_or(0));
+    let elements = raise(entries, &mut limits.entries, most, MAX_LIMITS.entries);
+    let length = raise(value, &mut limits.value, longest, MAX_LIMITS.value);
+    elements.or(length)?;
+    let [before, after] = [store, &raised].map(|store| bytes_per_entry(store, keyspace, Bound::Low));
+    let entries = keyspace.entries() as f64;
+    (after <= MAX_COMPACT_BYTES).then_some(Saving {
+        keyspace,
+        before: before * entries,
+        after: after * entries,
+        elements,
+        length,
+    })
+}

@@ -1,0 +1,79 @@
+//! What items cost on memcached (items.c, slabs.c).
+
+use cachewright_servers::catalog::memcached::option;
+
+use super::group::KeyGroup;
+use crate::{Memcached, Node};
+
+const PAGE_BYTES: u64 = 1 << 20;
+/// The default `slab_chunk_max`. Larger items are chains of chunks.
+const MAX_CHUNK_BYTES: u64 = PAGE_BYTES / 2;
+const ITEM_HEADER_BYTES: u64 = 48;
+const CAS_BYTES: u64 = 8;
+/// The end of the key, client flags, and the line break after the value.
+const ITEM_EXTRA_BYTES: u64 = 1 + 4 + 2;
+/// `MAX_NUMBER_OF_SLAB_CLASSES`, less the unused first one and the largest.
+const MAX_CLASSES: usize = 62;
+
+/// The slab classes of a server.
+pub(super) struct Slabs {
+    /// Ascending, up to [`MAX_CHUNK_BYTES`].
+    chunk_sizes: Vec<u64>,
+    item_overhead: u64,
+}
+
+impl Slabs {
+    pub(super) fn new(deployment: &Memcached, node: &Node) -> Slabs {
+        let factor =
+            number(deployment, node, "slab-growth-factor").filter(|factor| *factor > 1.0).unwrap_or(1.25);
+        let first =
+            ITEM_HEADER_BYTES as f64 + number(deployment, node, "slab-min-size").unwrap_or(48.0).max(1.0);
+        let align = |size: f64| (size.min(PAGE_BYTES as f64) as u64).next_multiple_of(8);
+        let sizes = std::iter::successors(Some(align(first)), |size| Some(align(*size as f64 * factor)));
+        let small =
+            sizes.take_while(|size| (*size as f64) < MAX_CHUNK_BYTES as f64 / factor).take(MAX_CLASSES);
+        let cas = if node.overrides.get("disable-cas").is_some() { 0 } else { CAS_BYTES };
+        Slabs {
+            chunk_sizes: small.chain([MAX_CHUNK_BYTES]).collect(),
+            item_overhead: ITEM_HEADER_BYTES + cas + ITEM_EXTRA_BYTES,
+        }
+    }
+
+    /// The bytes that a group needs in each class.
+    pub(super) fn bytes_by_class(&self, group: &KeyGroup) -> Vec<f64> {
+        let (mut bytes, sample) = (vec![0.0; self.chunk_sizes.len()], group.sample());
+        let weight = group.count as f64 / sample.len() as f64;
+        let mut add = |size: u64, count: u64| {
+            let class = self.chunk_sizes.partition_point(|chunk| *chunk < size);
+            bytes[class] +=
+                weight * count as f64 * PAGE_BYTES as f64 / (PAGE_BYTES / self.chunk_sizes[class]) as f64;
+        };
+        for key in sample {
+            let (header, value) = (self.item_overhead + key.name_length, key.elements[0].length);
+            if header + value <= MAX_CHUNK_BYTES {
+                add(header + value, 1);
+            } else {
+                let payload = MAX_CHUNK_BYTES - ITEM_HEADER_BYTES;
+                add((header + ITEM_HEADER_BYTES).min(MAX_CHUNK_BYTES), 1);
+                add(MAX_CHUNK_BYTES, value / payload);
+                add(value % payload + ITEM_HEADER_BYTES, 1);
+            }
+        }
+        bytes
+    }
+
+    /// The rest of each class's last page.
+    pub(super) fn unused_bytes(groups: &[Vec<f64>]) -> f64 {
+        let classes = 0..groups.first().map_or(0, Vec::len);
+        let used = classes.map(|class| groups.iter().map(|bytes| bytes[class]).sum::<f64>());
+        used.map(|bytes| (-bytes).rem_euclid(PAGE_BYTES as f64)).sum()
+    }
+}
+
+/// A numeric option of a node, or its default.
+pub(super) fn number(deployment: &Memcached, node: &Node, name: &str) -> Option<f64> {
+    match node.overrides.get(name) {
+        Some(setting) => setting.first_arg()?.parse().ok(),
+        None => option(name)?.at(deployment.target.versions.last)?.default?.parse().ok(),
+    }
+}

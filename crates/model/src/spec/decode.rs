@@ -1,0 +1,436 @@
+//! Turns the untyped tree into plain records. Every mistake in a table is reported at its span, and everything that
+//! can be decoded is kept.
+//!
+//! Records are declared with the macros of [`super::declare`], which generate the decoding from the types here.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Edit, Span, Spanned, builtin, closest_match, quoted_list,
+};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{Engine, SettingOwner};
+
+use super::merge::merge_into;
+use super::names::Name;
+use super::raw::{RawEntry, RawNode, RawTable, RawValue};
+use super::shape::{DescribeSyntax, Field, Presence, Record, Shape};
+
+/// The state shared by all decoding functions.
+#[derive(Debug)]
+pub(crate) struct Decoder<'a> {
+    pub diagnostics: &'a mut Diagnostics,
+    /// A layer could not be read, so missing keys are not reported.
+    pub has_missing_layer: bool,
+}
+
+/// A type that can be decoded from a value of the tree.
+pub(crate) trait Decode: Sized {
+    /// Completes "expected …" in messages: `a string`, `a port`.
+    const EXPECTED: &'static str;
+
+    /// The only valid value, if there is just one. It can then be filled in when it is missing.
+    const ONLY_VALUE: Option<&'static str> = None;
+
+    /// Decodes a value. `None` means that a diagnostic was reported.
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self>;
+}
+
+/// Reports a value of the wrong type.
+pub(super) fn report_wrong_type<T>(node: &RawNode, expected: &str, decoder: &mut Decoder<'_>) -> Option<T> {
+    let title = format!("expected {expected}, found {}", node.value.type_name());
+    decoder
+        .diagnostics
+        .push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!("write {expected}")));
+    None
+}
+
+/// Reports a value that has the right type but is invalid.
+pub(super) fn report_invalid<T>(
+    span: Span,
+    title: impl Into<String>,
+    help: &str,
+    decoder: &mut Decoder<'_>,
+) -> Option<T> {
+    decoder.diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, span, title).help(help));
+    None
+}
+
+/// A table whose keys are names that the user chose, sorted by name.
+#[derive(Debug, Clone, PartialEq)]
+pub struct NameMap<T> {
+    entries: BTreeMap<String, NamedEntry<T>>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct NamedEntry<T> {
+    pub name: Spanned<String>,
+    /// The record; `None` if it could not be decoded at all.
+    pub value: Option<Spanned<T>>,
+}
+
+impl<T> Default for NameMap<T> {
+    fn default() -> Self {
+        NameMap { entries: BTreeMap::new() }
+    }
+}
+
+impl<T> NameMap<T> {
+    /// Whether the name was declared, even if its record could not be decoded.
+    pub fn declares(&self, name: &str) -> bool {
+        self.entries.contains_key(name)
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Spanned<T>> {
+        self.entries.get(name)?.value.as_ref()
+    }
+
+    /// Every declared name, with its record if it could be decoded.
+    pub fn entries(&self) -> impl Iterator<Item = &NamedEntry<T>> {
+        self.entries.values()
+    }
+
+    /// Every record with its name.
+    pub fn iter(&self) -> impl Iterator<Item = (&Spanned<String>, &Spanned<T>)> {
+        self.entries.values().filter_map(|entry| Some((&entry.name, entry.value.as_ref()?)))
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Spanned<T>> {
+        self.entries.values_mut().filter_map(|entry| entry.value.as_mut())
+    }
+
+    pub(crate) fn named_mut(&mut self) -> impl Iterator<Item = (&Spanned<String>, &mut T)> {
+        self.entries.values_mut().filter_map(|entry| Some((&entry.name, &mut entry.value.as_mut()?.value)))
+    }
+
+    pub fn insert(&mut self, name: Spanned<String>, record: T) {
+        let value = Some(Spanned::new(record, name.span));
+        self.entries.insert(name.value.clone(), NamedEntry { name, value });
+    }
+
+    /// Removes the records for which `keep` returns false.
+    pub fn retain(&mut self, keep: impl Fn(&T) -> bool) {
+        self.entries.retain(|_, entry| entry.value.as_ref().is_none_or(|record| keep(&record.value)));
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.entries.keys().map(String::as_str)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+}
+
+impl<T: Decode> Decode for NameMap<T> {
+    const EXPECTED: &'static str = "a table of names";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let mut named = NameMap::default();
+        for (key, entry) in &table.entries {
+            let Some(Name(name)) = Name::new(key, entry.key_span, decoder) else { continue };
+            let value = T::decode(&entry.value, decoder).map(|value| Spanned::new(value, entry.value.span));
+            named.entries.insert(key.clone(), NamedEntry { name: Spanned::new(name, entry.key_span), value });
+        }
+        report_unused_unsets(table, decoder);
+        Some(named)
+    }
+}
+
+impl<T: DescribeSyntax> DescribeSyntax for NameMap<T> {
+    fn shape() -> Shape {
+        T::map_shape()
+    }
+}
+
+impl<T: Decode> Decode for Vec<Spanned<T>> {
+    const EXPECTED: &'static str = "a list";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::List(items) = &node.value else {
+            let title = format!("expected a list, found {}", node.value.type_name());
+            let help = format!("put it in brackets: each item is {}", T::EXPECTED);
+            let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help);
+            let mut item_errors = Diagnostics::default();
+            let is_item = T::decode(
+                node,
+                &mut Decoder { diagnostics: &mut item_errors, has_missing_layer: decoder.has_missing_layer },
+            )
+            .is_some();
+            decoder.diagnostics.push(if is_item && item_errors.is_empty() {
+                diagnostic.fix_by_edits(wrap_in_list(node.span))
+            } else {
+                diagnostic
+            });
+            return None;
+        };
+        // Decode every item before the list fails, to report every mistake.
+        let values: Vec<_> = items
+            .iter()
+            .map(|item| T::decode(item, decoder).map(|value| Spanned::new(value, item.span)))
+            .collect();
+        values.into_iter().collect()
+    }
+}
+
+fn wrap_in_list(value: Span) -> Vec<Edit> {
+    let end = Span { start: value.end, ..value };
+    let insert = |span, text: &str| Edit::Replace { span, text: text.to_owned() };
+    vec![insert(value.shrink_to_start(), "["), insert(end, "]")]
+}
+
+impl<T: DescribeSyntax> DescribeSyntax for Vec<Spanned<T>> {
+    fn shape() -> Shape {
+        Shape::List(Box::new(T::shape()))
+    }
+}
+
+struct MissingField {
+    key: &'static str,
+    expected: &'static str,
+    /// Its only valid value, if there is just one.
+    only_value: Option<&'static str>,
+}
+
+/// Decodes the fields of one record, and collects the missing ones.
+pub(super) struct RecordDecoder<'t> {
+    table: Cow<'t, RawTable>,
+    span: Span,
+    keys: &'static [&'static str],
+    description: &'static str,
+    missing: Vec<MissingField>,
+}
+
+impl<'t> RecordDecoder<'t> {
+    /// Opens a table and reports keys that the record does not have.
+    pub(super) fn open(
+        node: &'t RawNode,
+        record: &'static Record,
+        keys: &'static [&'static str],
+        decoder: &mut Decoder<'_>,
+    ) -> Option<Self> {
+        let description = record.expecting;
+        let RawValue::Table(table) = &node.value else { return not_a_table(node, record, decoder) };
+        for (key, entry) in &table.entries {
+            if !keys.contains(&key.as_str()) {
+                decoder.diagnostics.push(unknown_key(key, entry.key_span, description, keys));
+            }
+        }
+        report_unused_unsets(table, decoder);
+        Some(RecordDecoder {
+            table: with_corrected_keys(table, keys),
+            span: node.span,
+            keys,
+            description,
+            missing: Vec::new(),
+        })
+    }
+
+    pub(super) fn optional<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> Option<Spanned<T>> {
+        let node = self.table.get(key)?;
+        T::decode(node, decoder).map(|value| Spanned::new(value, node.span))
+    }
+
+    pub(super) fn required<T: Decode>(
+        &mut self,
+        key: &'static str,
+        decoder: &mut Decoder<'_>,
+    ) -> Option<Spanned<T>> {
+        if self.table.get(key).is_none() && !decoder.has_missing_layer {
+            self.missing.push(MissingField { key, expected: T::EXPECTED, only_value: T::ONLY_VALUE });
+        }
+        self.optional(key, decoder)
+    }
+
+    /// Decodes a table of names; empty if it is missing.
+    pub(super) fn map<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> NameMap<T> {
+        self.table.get(key).and_then(|node| NameMap::decode(node, decoder)).unwrap_or_default()
+    }
+
+    /// Reports all missing fields in one diagnostic: a misspelled key may be one of them.
+    pub(super) fn report_missing(&self, decoder: &mut Decoder<'_>) {
+        let keys: Vec<&str> = self.missing.iter().map(|missing| missing.key).collect();
+        if keys.is_empty() {
+            return;
+        }
+        let title = format!("{} needs {}", self.description, quoted_list(&keys));
+        let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, self.span, title);
+        for MissingField { key, expected, only_value } in &self.missing {
+            diagnostic = diagnostic.help(match only_value {
+                Some(only_value) => format!("add `{key} = {only_value}`: {expected}"),
+                None => format!("add `{key} = ` with {expected}"),
+            });
+        }
+        if let Some(edits) = self.edits_for_missing_keys() {
+            diagnostic = diagnostic.fix_by_edits(edits);
+        }
+        decoder.diagnostics.push(diagnostic);
+    }
+
+    /// The lines to add if every missing key has only one valid value. They go after the first key of the record that
+    /// is not a table.
+    fn edits_for_missing_keys(&self) -> Option<Vec<Edit>> {
+        let is_anchor = |entry: &&RawEntry| {
+            entry.key_span.source == self.span.source && !matches!(entry.value.value, RawValue::Table(_))
+        };
+        let entries = self.table.entries.values().map(AsRef::as_ref).filter(is_anchor);
+        let beside = entries.map(|entry| entry.key_span).min_by_key(|key| key.start)?;
+        let add = |missing: &MissingField| {
+            let value = missing.only_value?.to_owned();
+            Some(Edit::Insert { beside, key: missing.key.to_owned(), value })
+        };
+        self.missing.iter().map(add).collect()
+    }
+
+    /// Reports what `validator` found, each at the span of its field.
+    pub(super) fn report_validation_errors(
+        &self,
+        checked: Result<(), validator::ValidationErrors>,
+        decoder: &mut Decoder<'_>,
+    ) {
+        let Err(errors) = checked else { return };
+        let errors = errors.field_errors();
+        for key in self.keys {
+            // The errors contain the input value, so show only our own message.
+            let Some(found) = errors.get(key.replace('-', "_").as_str()) else { continue };
+            let Some(node) = self.table.get(key) else { continue };
+            for error in *found {
+                let expected = error.message.as_deref().unwrap_or("a value within its bounds");
+                let title = format!("`{key}` must be {expected}");
+                decoder.diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, node.span, title));
+            }
+        }
+    }
+}
+
+/// Reports a record that is not a table. If the record has exactly one required field, a string is probably its
+/// value.
+fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) -> Option<T> {
+    let required: Vec<&Field> =
+        record.fields.iter().filter(|field| field.presence == Presence::Required).collect();
+    let (RawValue::Text(text), [field]) = (&node.value, &required[..]) else {
+        return report_wrong_type(node, record.expecting, decoder);
+    };
+    // The help quotes the string, so it is only offered for scalar fields: any other field may be a secret.
+    let Shape::Scalar(_) = (field.shape)() else { return report_wrong_type(node, record.expecting, decoder) };
+    let title = format!("expected {}, found {}", record.expecting, node.value.type_name());
+    decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
+        "write `{{ {} = \"{}\" }}`",
+        field.key,
+        text.escape_debug()
+    )));
+    None
+}
+
+/// The table with misspelled keys corrected, so that a typo causes no further errors, and mistakes in its value are
+/// reported too.
+fn with_corrected_keys<'t>(table: &'t RawTable, keys: &[&'static str]) -> Cow<'t, RawTable> {
+    let mut corrected = Cow::Borrowed(table);
+    for (key, entry) in table.entries.iter().filter(|(key, _)| !keys.contains(&key.as_str())) {
+        let Some(intended) = intended_key(key, keys) else { continue };
+        match (corrected.get(intended).map(|node| &node.value), &entry.value.value) {
+            (None, _) => {
+                corrected.to_mut().entries.insert(intended.to_owned(), entry.clone());
+            }
+            (Some(RawValue::Table(_)), RawValue::Table(overlay)) => {
+                let entry = corrected.to_mut().entries.get_mut(intended).map(AsMut::as_mut);
+                if let Some(RawEntry { value: RawNode { value: RawValue::Table(base), .. }, .. }) = entry {
+                    merge_into(base, overlay.clone(), &mut Vec::new());
+                }
+            }
+            _ => {}
+        }
+    }
+    corrected
+}
+
+fn report_unused_unsets(table: &RawTable, decoder: &mut Decoder<'_>) {
+    for unset in table.unset.iter().filter(|unset| !unset.removed_entry && !decoder.has_missing_layer) {
+        let title = format!("`unset` removes `{}`, but no layer below sets it", unset.name.value);
+        let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
+            .help("remove the name, or correct its spelling");
+        let misspelled = closest_match(&unset.name.value, table.entries.keys().map(String::as_str)).is_some();
+        decoder.diagnostics.push(if misspelled {
+            diagnostic
+        } else {
+            diagnostic.fix_by_removing(unset.name.span)
+        });
+    }
+}
+
+/// The diagnostic for a key that a table does not have.
+pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'static str]) -> Diagnostic {
+    let diagnostic = Diagnostic::new(
+        builtin::UNKNOWN_KEY,
+        span,
+        format!("{description} has no key `{}`", key.escape_debug()),
+    );
+    let derived_from = || {
+        catalog::directive(Engine::Redis, key)
+            .filter(|directive| directive.owner == SettingOwner::Ours)?
+            .from_spec
+    };
+    match intended_key(key, keys) {
+        Some(suggestion) => diagnostic.did_you_mean(Spanned::new(key, span), suggestion),
+        None if keys.contains(&"config") && is_server_setting(key) => diagnostic.help(match derived_from() {
+            Some(source) => format!("remove it: it follows from {source}"),
+            None => "it is one of the server's own settings: write it under `config`".to_owned(),
+        }),
+        None => diagnostic.help(format!("its keys are {}", quoted_list(keys))),
+    }
+}
+
+/// Names that other tools and older versions use for keys of the language.
+const KEY_ALIASES: [(&str, &str); 4] = [
+    ("dir", "data-dir"),
+    ("master", "initial-primary"),
+    ("primary", "initial-primary"),
+    ("slaves", "replicas"),
+];
+
+/// The key that the user probably meant.
+fn intended_key(key: &str, keys: &[&'static str]) -> Option<&'static str> {
+    let alias = KEY_ALIASES.iter().find(|(word, intended)| *word == key && keys.contains(intended));
+    alias.map(|(_, intended)| *intended).or_else(|| closest_match(key, keys.iter().copied()))
+}
+
+/// Whether any server has a setting with this name.
+fn is_server_setting(key: &str) -> bool {
+    [Engine::Redis, Engine::Valkey].iter().any(|engine| {
+        catalog::directive(*engine, key).is_some() || catalog::sentinel::directive(*engine, key).is_some()
+    }) || catalog::memcached::option(key).is_some()
+}
+
+/// Decodes one of the keywords in `words`. For any other value, suggests the closest keyword or lists them all.
+pub(super) fn decode_choice(
+    node: &RawNode,
+    description: &str,
+    words: &'static [&'static str],
+    decoder: &mut Decoder<'_>,
+) -> Option<&'static str> {
+    let choose = || format!("write one of {}", quoted_list(words));
+    let RawValue::Text(text) = &node.value else {
+        let title = format!("expected {description}, found {}", node.value.type_name());
+        decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(choose()));
+        return None;
+    };
+    let found = words.iter().find(|word| *word == text);
+    if found.is_none() {
+        let title = format!("`{}` is not {description}", text.escape_debug());
+        let diagnostic = Diagnostic::new(builtin::INVALID_FIELD, node.span, title);
+        let diagnostic = match closest_match(text, words.iter().copied()) {
+            Some(suggestion) => diagnostic
+                .help(format!("did you mean `{suggestion}`?"))
+                .unsafe_fix(node.span, format!("\"{suggestion}\"")),
+            None => diagnostic.help(choose()),
+        };
+        decoder.diagnostics.push(diagnostic);
+    }
+    found.copied()
+}
+
+pub(super) use super::declare::{choice, record};

@@ -1,0 +1,396 @@
+//! The key template of a keyspace, such as `user:{user_id:int}:profile`.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
+use std::str::FromStr;
+
+use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
+use super::names::is_key_parameter;
+use super::raw::{RawNode, RawValue};
+use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
+
+/// Punctuation allowed in parameter values. Clients percent-encode everything else but letters and digits.
+const VALUE_PUNCTUATION: &str = "_.-~%";
+/// Punctuation allowed in fixed text, besides `_.-`. `#` is reserved for the client's helper keys.
+const SEPARATORS: &str = ":/=@+,|";
+const MAX_LENGTH: usize = 200;
+
+/// Fixed text and parameters. The braces of a hash tag are part of the text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyTemplate(pub Vec<KeyPart>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum KeyPart {
+    /// Fixed text.
+    Text(String),
+    Parameter {
+        name: String,
+        kind: ParameterType,
+    },
+}
+
+/// The type of a key's parameter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum ParameterType {
+    Str,
+    Int,
+    /// In lowercase, with hyphens.
+    Uuid,
+}
+
+impl ParameterType {
+    /// How a parameter of this type is written in a template: `{id:int}`.
+    pub fn placeholder(self, name: &str) -> String {
+        if self == ParameterType::Str { format!("{{{name}}}") } else { format!("{{{name}:{self}}}") }
+    }
+
+    /// A value of typical length.
+    fn example(self) -> &'static str {
+        match self {
+            ParameterType::Str => "example-12345678",
+            ParameterType::Int => "1234567",
+            ParameterType::Uuid => "12345678-90ab-4cde-8f01-234567890abc",
+        }
+    }
+
+    fn char_classes(self) -> Vec<CharClass> {
+        let of_uuid = |c| if c == '-' { CharClass::Fixed(c) } else { CharClass::HexDigit };
+        match self {
+            ParameterType::Str => vec![CharClass::Word],
+            ParameterType::Int => vec![CharClass::Digits],
+            ParameterType::Uuid => self.example().chars().map(of_uuid).collect(),
+        }
+    }
+}
+
+impl KeyTemplate {
+    /// The name and type of each parameter.
+    pub fn parameters(&self) -> impl Iterator<Item = (&str, ParameterType)> {
+        self.0.iter().filter_map(|part| match part {
+            KeyPart::Parameter { name, kind } => Some((name.as_str(), *kind)),
+            KeyPart::Text(_) => None,
+        })
+    }
+
+    /// The key with a value for each parameter.
+    pub fn substitute<T: Into<String>>(&self, value: impl Fn(&str, ParameterType) -> T) -> String {
+        let parts = self.0.iter().map(|part| match part {
+            KeyPart::Text(text) => text.clone(),
+            KeyPart::Parameter { name, kind } => value(name, *kind).into(),
+        });
+        parts.collect()
+    }
+
+    /// A key of typical length.
+    pub fn example(&self) -> String {
+        self.substitute(|_, kind| kind.example())
+    }
+
+    /// The text before the first parameter or hash tag.
+    pub fn prefix(&self) -> String {
+        self.substitute(|_, _| "{").split('{').next().unwrap_or_default().to_owned()
+    }
+
+    /// The pattern for ACL rules. `*` also matches separators, so integers use the narrower `*[0-9]`.
+    pub(crate) fn acl_pattern(&self) -> String {
+        self.substitute(|_, kind| if kind == ParameterType::Int { "*[0-9]" } else { "*" })
+    }
+
+    /// The part of the key that determines its cluster slot. `None` if the whole key does.
+    pub fn hash_tag(&self) -> Option<String> {
+        let key = self.substitute(|name, _| format!("<{name}>"));
+        Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
+    }
+
+    /// Whether a key has this form. Applications with their own client may put any character into a parameter, except
+    /// the separators of the template.
+    pub fn matches(&self, key: &str) -> bool {
+        self.parts_match(&self.0, key)
+    }
+
+    fn parts_match(&self, parts: &[KeyPart], key: &str) -> bool {
+        let is_separator = |c: char| {
+            let has_it = |part: &KeyPart| matches!(part, KeyPart::Text(text) if text.contains(c));
+            c == ':' || !CharClass::Word.accepts(c) && self.0.iter().any(has_it)
+        };
+        match parts {
+            [] => key.is_empty(),
+            [KeyPart::Text(text), rest @ ..] => {
+                key.strip_prefix(text).is_some_and(|key| self.parts_match(rest, key))
+            }
+            [KeyPart::Parameter { kind: kind @ ParameterType::Uuid, .. }, rest @ ..] => {
+                let mut chars = key.chars();
+                kind.char_classes().iter().all(|class| chars.next().is_some_and(|c| class.accepts(c)))
+                    && self.parts_match(rest, chars.as_str())
+            }
+            [KeyPart::Parameter { kind, .. }, rest @ ..] => {
+                let fits = |(index, c): &(usize, char)| match kind {
+                    ParameterType::Int => c.is_ascii_digit() || (*index, *c) == (0, '-'),
+                    _ => !is_separator(*c),
+                };
+                key.char_indices()
+                    .take_while(fits)
+                    .any(|(index, c)| self.parts_match(rest, &key[index + c.len_utf8()..]))
+            }
+        }
+    }
+
+    /// Whether all its keys are in the same cluster slot.
+    pub(crate) fn has_fixed_hash_tag(&self) -> bool {
+        self.hash_tag().is_some_and(|tag| !tag.contains('<'))
+    }
+
+    /// The shortest key that both templates can produce, if there is one.
+    pub fn colliding_key(&self, other: &KeyTemplate) -> Option<String> {
+        Self::shortest_common_match(
+            &self.char_classes(ParameterType::char_classes),
+            &other.char_classes(ParameterType::char_classes),
+        )
+    }
+
+    /// A key of another template that this one's pattern matches.
+    pub fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
+        let pattern = self.char_classes(|kind| match kind {
+            ParameterType::Int => vec![CharClass::Any, CharClass::Digits],
+            _ => vec![CharClass::Any],
+        });
+        Self::shortest_common_match(&pattern, &other.char_classes(ParameterType::char_classes))
+    }
+
+    /// Breadth-first search over pairs of positions in the two patterns.
+    fn shortest_common_match(left: &[CharClass], right: &[CharClass]) -> Option<String> {
+        let (mut queue, mut seen) = (VecDeque::from([(0, 0, String::new())]), BTreeSet::new());
+        while let Some((a, b, key)) = queue.pop_front() {
+            let (Some(left_class), Some(right_class)) = (left.get(a), right.get(b)) else {
+                if (a, b) == (left.len(), right.len()) {
+                    return Some(key);
+                }
+                continue;
+            };
+            let fits = |c: &char| left_class.accepts(*c) && right_class.accepts(*c);
+            let Some(c) = [left_class.example(), right_class.example()].into_iter().find(fits) else {
+                continue;
+            };
+            // A parameter matches one or more characters, so the search may stay on it or advance past it.
+            let next = |index: usize, class: &CharClass| {
+                index + usize::from(matches!(class, CharClass::Fixed(_) | CharClass::HexDigit))..=index + 1
+            };
+            for a in next(a, left_class) {
+                queue.extend(
+                    next(b, right_class)
+                        .filter(|b| seen.insert((a, *b)))
+                        .map(|b| (a, b, format!("{key}{c}"))),
+                );
+            }
+        }
+        None
+    }
+
+    fn char_classes(&self, of_parameter: fn(ParameterType) -> Vec<CharClass>) -> Vec<CharClass> {
+        let char_classes = self.0.iter().flat_map(|part| match part {
+            KeyPart::Text(text) => text.chars().map(CharClass::Fixed).collect(),
+            KeyPart::Parameter { kind, .. } => of_parameter(*kind),
+        });
+        char_classes.collect()
+    }
+
+    fn push_text(&mut self, suffix: &str) {
+        match self.0.last_mut() {
+            Some(KeyPart::Text(text)) => text.push_str(suffix),
+            _ if suffix.is_empty() => {}
+            _ => self.0.push(KeyPart::Text(suffix.to_owned())),
+        }
+    }
+
+    fn push_parameter(&mut self, text: &str) -> Result<(), &'static str> {
+        let (name, kind) = text.split_once(':').unwrap_or((text, "str"));
+        let kind = kind.parse().map_err(|_| "the type of a parameter is `int`, `str` or `uuid`")?;
+        if !is_key_parameter(name) {
+            return Err("the name of a parameter has letters, digits and `_`, such as `{user_id}`");
+        }
+        if self.parameters().any(|(other, _)| other == name) {
+            return Err("give each parameter its own name");
+        }
+        match self.0.as_slice() {
+            [KeyPart::Text(prefix)] if prefix.contains(char::is_alphanumeric) => {}
+            [] | [_] => {
+                return Err("begin with a fixed prefix, such as `user:`: the rights of users depend on it");
+            }
+            [.., KeyPart::Text(text)] if text.chars().any(|c| !CharClass::Word.accepts(c)) => {}
+            _ => return Err("put a `:` between two parameters, or different values make the same key"),
+        }
+        self.0.push(KeyPart::Parameter { name: name.to_owned(), kind });
+        Ok(())
+    }
+}
+
+/// One element of a pattern. `Fixed` and `HexDigit` match one character; the others match one or more.
+enum CharClass {
+    Fixed(char),
+    HexDigit,
+    Digits,
+    Word,
+    Any,
+}
+
+impl CharClass {
+    fn accepts(&self, c: char) -> bool {
+        match self {
+            CharClass::Fixed(expected) => c == *expected,
+            CharClass::Any => true,
+            CharClass::HexDigit => c.is_ascii_hexdigit(),
+            CharClass::Digits => c.is_ascii_digit(),
+            CharClass::Word => c.is_ascii_alphanumeric() || VALUE_PUNCTUATION.contains(c),
+        }
+    }
+
+    fn example(&self) -> char {
+        if let CharClass::Fixed(c) = self { *c } else { '1' }
+    }
+}
+
+impl FromStr for KeyTemplate {
+    type Err = &'static str;
+
+    fn from_str(mut rest: &str) -> Result<Self, Self::Err> {
+        fn fixed(text: &str) -> Result<&str, &'static str> {
+            let is_plain = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c) || SEPARATORS.contains(c);
+            text.chars()
+                .all(is_plain)
+                .then_some(text)
+                .ok_or("use letters, digits, `_.-:/=@+,|`, and parameters such as `{id}`")
+        }
+        if rest.is_empty() || rest.len() > MAX_LENGTH {
+            return Err("write 1 to 200 characters");
+        }
+        let mut key = KeyTemplate(Vec::new());
+        while let Some((text, opened)) = rest.split_once('{') {
+            key.push_text(fixed(text)?);
+            let inner;
+            if let Some(opened) = opened.strip_prefix('{') {
+                (inner, rest) = opened.split_once("}}").ok_or("close `{{` with `}}`")?;
+                key.push_text("{");
+                key.push_parameter(inner)?;
+                key.push_text("}");
+            } else {
+                (inner, rest) = opened.split_once('}').ok_or("close `{` with `}`")?;
+                match inner.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')) {
+                    Some(tag) if !tag.is_empty() => key.push_text(&format!("{{{}}}", fixed(tag)?)),
+                    _ => key.push_parameter(inner)?,
+                }
+            }
+        }
+        key.push_text(fixed(rest)?);
+        Ok(key)
+    }
+}
+
+impl fmt::Display for KeyTemplate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.substitute(|name, kind| kind.placeholder(name)))
+    }
+}
+
+impl Decode for KeyTemplate {
+    const EXPECTED: &'static str = "a key such as \"user:{user_id:int}:profile\"";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        match text.parse() {
+            Ok(key) => Some(key),
+            Err(help) => report_invalid(
+                node.span,
+                format!("`{}` is not a valid key", text.escape_debug()),
+                help,
+                decoder,
+            ),
+        }
+    }
+}
+
+impl DescribeSyntax for KeyTemplate {
+    fn shape() -> Shape {
+        Shape::Scalar(&Scalar {
+            name: "key",
+            doc: "A key with parameters: `\"user:{user_id:int}:{section}\"`. Their types are `str` (if absent), \
+                  `int` and `uuid`. `{{user_id}}` makes a parameter the hash tag, and `{'jobs'}` is a fixed hash tag.",
+            forms: &[ScalarSyntax::Text(None)],
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::KeyTemplate;
+
+    fn key(text: &str) -> KeyTemplate {
+        text.parse().unwrap()
+    }
+
+    #[test]
+    fn patterns_and_hash_tags() {
+        assert_eq!(key("user:{{id:int}}:{part}").acl_pattern(), "user:{*[0-9]}:*");
+        assert_eq!(key("user:{id:int}").acl_pattern(), "user:*[0-9]");
+        assert_eq!(key("a:{{id}}").hash_tag(), key("b:{x}:{{id}}").hash_tag());
+        assert_eq!(key("{'jobs'}:new").example(), "{jobs}:new");
+        assert_eq!(key("a:{id}").hash_tag(), None);
+    }
+
+    #[test]
+    fn a_uuid_matches_only_its_own_form() {
+        let order = key("order:{id:uuid}:lines");
+        assert!(order.matches(&order.example()));
+        assert!(!order.matches("order:12345678:lines") && !order.matches(&order.example().replace('-', "é")));
+    }
+
+    #[test]
+    fn ambiguous_and_invalid_keys_are_rejected() {
+        for text in [
+            "",
+            "{id}",
+            "{{id}}:a",
+            "a:{x}{y}",
+            "a:{x}-{y}",
+            "a:{x}:{x}",
+            "a:{x",
+            "a:}",
+            "a:*",
+            "a#b",
+            "a:{x:float}",
+            "a:{1}",
+            "a:{''}",
+        ] {
+            assert!(text.parse::<KeyTemplate>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn acl_patterns_can_match_keys_of_other_templates() {
+        let other = key("user:{id:int}:doc:{name}");
+        assert_eq!(
+            key("user:{id}:profile").key_matching_pattern(&other).as_deref(),
+            Some("user:1:doc:profile")
+        );
+        assert_eq!(key("user:{id:int}:profile").key_matching_pattern(&other), None);
+    }
+
+    #[test]
+    fn overlapping_templates_have_a_common_key() {
+        for (a, b, common) in [
+            ("user:{name}", "user:count", Some("user:count")),
+            ("user:{id:int}", "user:count", None),
+            ("user:{name}", "user:{id}:cart", None),
+            ("a:{x}:c", "a:b:{y}", Some("a:b:c")),
+            ("user:{id:uuid}", "user:count", None),
+            ("user:{id:uuid}", "user:{id:int}", None),
+            ("user:{id:uuid}", "user:{name}", Some("user:11111111-1111-1111-1111-111111111111")),
+            ("v{n:int}", "v2{rest}", Some("v21")),
+        ] {
+            assert_eq!(key(a).colliding_key(&key(b)).as_deref(), common);
+            assert_eq!(key(b).colliding_key(&key(a)).as_deref(), common);
+        }
+    }
+}

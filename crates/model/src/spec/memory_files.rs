@@ -1,0 +1,27 @@
+//! A file system in memory, for the examples on rule pages and for tests.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use super::FileReader;
+
+pub struct MemoryFiles(pub BTreeMap<PathBuf, String>);
+
+impl MemoryFiles {
+    /// Takes pairs of path and content.
+    pub fn new(files: &[(&str, &str)]) -> Self {
+        MemoryFiles(files.iter().map(|(path, text)| (PathBuf::from(path), (*text).to_owned())).collect())
+    }
+}
+
+impl FileReader for MemoryFiles {
+    fn read(&self, path: &Path) -> Result<String, String> {
+        self.0.get(path).cloned().ok_or_else(|| "no such file".to_owned())
+    }
+
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        let below = self.0.keys().filter_map(|path| path.strip_prefix(dir).ok());
+        let names: Vec<String> = below.map(|path| path.to_string_lossy().into_owned()).collect();
+        if names.is_empty() { Err("no such folder".to_owned()) } else { Ok(names) }
+    }
+}

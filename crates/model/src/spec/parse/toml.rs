@@ -1,0 +1,95 @@
+//! Converts the `toml` crate's spanned values into the untyped tree.
+
+use std::ops::Range;
+
+use cachewright_diagnostic::{SourceId, Sources, Span};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+use toml_parser::parser::{EventKind, parse_document};
+
+use super::{ParseResult, syntax_error};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
+
+pub fn parse(id: SourceId, text: &str) -> ParseResult<RawTable> {
+    // The parser has several passes, so the error that it finds first may not be the first in the file.
+    let (table, errors) = DeTable::parse_recoverable(text);
+    let errors = errors.iter().map(|error| (error.span().unwrap_or(text.len()..text.len()), error.message()));
+    let Some((range, message)) = errors.min_by_key(|(range, _)| range.start) else {
+        return Ok(convert_table(id, table.get_ref()));
+    };
+    let message = message.replace('\n', ", ").replace(", expected literal string", "");
+    let mut error = syntax_error(id, range, format!("not valid TOML: {message}"));
+    error.help.extend(help_for(&message).map(Into::into));
+    Err(error.into())
+}
+
+fn help_for(message: &str) -> Option<&'static str> {
+    if message.contains("duplicate key") {
+        Some("keep one of them: a key can appear only once in a table")
+    } else if message.contains("must be quoted") {
+        Some("write text in quotes; booleans are `true` and `false`")
+    } else if message.contains("invalid boolean") {
+        Some("write `true` or `false`, or the word in quotes")
+    } else if message.contains("missing comma") {
+        Some("add the comma, or close a `[` or `{` that an earlier line left open")
+    } else if message.contains("string") && message.contains("expected `") {
+        Some("end the string with the same quote that it begins with")
+    } else {
+        None
+    }
+}
+
+fn convert_table(id: SourceId, parsed: &DeTable<'_>) -> RawTable {
+    let mut table = RawTable::default();
+    for (key, value) in parsed {
+        let node = convert_value(id, value);
+        table.set_with_key_span(key.get_ref(), Sources::span(id, key.span()), node.value, node.span);
+    }
+    table
+}
+
+fn convert_value(id: SourceId, parsed: &Spanned<DeValue<'_>>) -> RawNode {
+    let value = match parsed.get_ref() {
+        DeValue::String(text) => RawValue::Text(text.to_string()),
+        DeValue::Boolean(flag) => RawValue::Bool(*flag),
+        DeValue::Datetime(date) => RawValue::Datetime(date.to_string()),
+        DeValue::Array(items) => RawValue::List(items.iter().map(|item| convert_value(id, item)).collect()),
+        DeValue::Table(table) => RawValue::Table(convert_table(id, table)),
+        // Memory settings go up to 2^64 - 1, so an integer that overflows is kept as a string.
+        DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
+            .map_or_else(|_| RawValue::Text(number.to_string()), RawValue::Integer),
+        DeValue::Float(number) => {
+            number.as_str().parse().map_or_else(|_| RawValue::Text(number.to_string()), RawValue::Float)
+        }
+    };
+    RawNode { value, span: Sources::span(id, parsed.span()) }
+}
+
+pub(super) fn root_key_occurrences(id: SourceId, text: &str, root_key: &str) -> Vec<(Span, Option<String>)> {
+    let tokens = toml_parser::Source::new(text).lex().into_vec();
+    let mut events = Vec::new();
+    parse_document(&tokens, &mut events, &mut ());
+    let (mut found, mut path) = (Vec::new(), Vec::new());
+    // Keys below a header are not in the root, and those of inline tables are not either.
+    let (mut in_root, mut depth) = (true, 0_usize);
+    for event in events {
+        let range = event.span().start()..event.span().end();
+        match event.kind() {
+            EventKind::InlineTableOpen | EventKind::ArrayOpen => depth += 1,
+            EventKind::InlineTableClose | EventKind::ArrayClose => depth = depth.saturating_sub(1),
+            _ if depth > 0 => {}
+            EventKind::StdTableOpen | EventKind::ArrayTableOpen => (in_root, path) = (true, Vec::new()),
+            EventKind::SimpleKey => path.push(range),
+            EventKind::StdTableClose | EventKind::ArrayTableClose | EventKind::KeyValSep => {
+                let name = |range: &Range<usize>| text[range.clone()].trim_matches(['"', '\'']).to_owned();
+                if let Some(first) = path.first().filter(|first| in_root && name(first) == root_key) {
+                    found.push((Sources::span(id, first.clone()), path.get(1).map(name)));
+                }
+                in_root &= event.kind() == EventKind::KeyValSep;
+                path.clear();
+            }
+            _ => {}
+        }
+    }
+    found
+}

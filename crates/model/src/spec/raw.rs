@@ -1,0 +1,97 @@
+//! The untyped tree of a layer, or of merged layers. Every value has a span, and every entry remembers the entries that
+//! it overrode.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use cachewright_diagnostic::{Span, Spanned};
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct RawNode {
+    pub value: RawValue,
+    pub span: Span,
+}
+
+/// A value of TOML or JSON.
+#[derive(Clone, PartialEq)]
+pub enum RawValue {
+    /// JSON's `null`; no field accepts it.
+    Null,
+    Bool(bool),
+    Integer(i64),
+    Float(f64),
+    Text(String),
+    /// A TOML date or time, as written.
+    Datetime(String),
+    List(Vec<RawNode>),
+    Table(RawTable),
+}
+
+impl fmt::Debug for RawValue {
+    /// Shows no values: any of them may be a secret written into the spec.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RawValue::List(items) => f.debug_list().entries(items).finish(),
+            RawValue::Table(table) => table.fmt(f),
+            RawValue::Text(text) => write!(f, "a string of {} bytes", text.len()),
+            other => f.write_str(other.type_name()),
+        }
+    }
+}
+
+impl RawValue {
+    /// Its type with an article, for messages.
+    pub(crate) fn type_name(&self) -> &'static str {
+        match self {
+            RawValue::Null => "null",
+            RawValue::Bool(_) => "a boolean",
+            RawValue::Integer(_) => "an integer",
+            RawValue::Float(_) => "a float",
+            RawValue::Text(_) => "a string",
+            RawValue::Datetime(_) => "a date",
+            RawValue::List(_) => "a list",
+            RawValue::Table(_) => "a table",
+        }
+    }
+}
+
+/// A table: entries by key, and the names that `unset` removes.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct RawTable {
+    /// The entries. They are boxed because a B-tree node reserves room for eleven, and most tables have two or three.
+    pub entries: BTreeMap<String, Box<RawEntry>>,
+    /// The names in `unset` that no later layer sets again.
+    pub unset: Vec<Unset>,
+}
+
+impl RawTable {
+    pub fn get(&self, key: &str) -> Option<&RawNode> {
+        self.entries.get(key).map(|entry| &entry.value)
+    }
+
+    /// Uses `span` for both the key and the value.
+    pub fn set(&mut self, key: &str, value: RawValue, span: Span) {
+        self.set_with_key_span(key, span, value, span);
+    }
+
+    pub fn set_with_key_span(&mut self, key: &str, key_span: Span, value: RawValue, span: Span) {
+        let entry = RawEntry { key_span, value: RawNode { value, span }, overridden_spans: Vec::new() };
+        self.entries.insert(key.to_owned(), Box::new(entry));
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct RawEntry {
+    pub key_span: Span,
+    pub value: RawNode,
+    /// Where earlier layers set the same key, oldest first.
+    pub overridden_spans: Vec<Span>,
+}
+
+/// One name of an `unset` list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unset {
+    pub name: Spanned<String>,
+    /// Whether it removed an entry of an earlier layer.
+    pub removed_entry: bool,
+}

@@ -1,0 +1,424 @@
+//! Records that several kinds of deployments share: hosts, profiles, `config` tables, TLS, builds, lints.
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::catalog::Feature;
+
+use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
+use crate::spec::host_paths::DataDir;
+use crate::spec::raw::{RawNode, RawValue, Unset};
+use crate::spec::scalars::{ByteSize, Date, SecretRef};
+use crate::spec::shape::{DescribeSyntax, Shape};
+
+record! {
+    /// A machine that servers run on.
+    "a host"
+    pub struct HostSpec {
+        /// The IP address or host name that other nodes and clients use.
+        address: required String,
+        /// Its failure domain, such as an availability zone.
+        zone: optional String,
+        /// Its memory: a number of bytes, or a string such as `"32gb"`.
+        memory: optional ByteSize,
+        /// Its number of processors.
+        #[validate(range(min = 1, max = 4096, message = "1 to 4096 processors"))]
+        cpus: optional i64,
+        /// The current kernel settings of the machine, by name (`"vm.overcommit_memory" = 1`).
+        sysctl: optional Sysctl,
+        /// The setting in `/sys/kernel/mm/transparent_hugepage/enabled`.
+        transparent_hugepage: optional HugePages,
+        /// Whether it can swap memory to disk.
+        swap: optional bool,
+    }
+}
+
+choice! {
+    /// The kernel's setting for transparent huge pages.
+    "a setting of transparent huge pages"
+    pub enum HugePages {
+        /// Always.
+        Always = "always",
+        /// Only for programs that ask for them.
+        Madvise = "madvise",
+        /// Never.
+        Never = "never",
+    }
+}
+
+/// Kernel settings by name.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Sysctl(pub Vec<(Spanned<String>, Spanned<String>)>);
+
+impl Decode for Sysctl {
+    const EXPECTED: &'static str = "a table of kernel settings, `{ \"vm.overcommit_memory\" = 1 }`";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let mut settings = Vec::new();
+        flatten("", table, &mut settings, decoder);
+        Some(Sysctl(settings))
+    }
+}
+
+impl DescribeSyntax for Sysctl {
+    fn shape() -> Shape {
+        Shape::KernelSettings
+    }
+}
+
+/// Without quotes, TOML reads `vm.overcommit_memory = 1` as nested tables. Both forms mean the same.
+fn flatten(
+    prefix: &str,
+    table: &crate::spec::raw::RawTable,
+    settings: &mut Vec<(Spanned<String>, Spanned<String>)>,
+    decoder: &mut Decoder<'_>,
+) {
+    for (key, entry) in &table.entries {
+        let name = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
+        let value = match &entry.value.value {
+            RawValue::Integer(number) => number.to_string(),
+            RawValue::Text(text) => text.clone(),
+            RawValue::Table(inner) => {
+                flatten(&name, inner, settings, decoder);
+                continue;
+            }
+            _ => {
+                report_wrong_type::<()>(&entry.value, "a number or a string", decoder);
+                continue;
+            }
+        };
+        settings.push((Spanned::new(name, entry.key_span), Spanned::new(value, entry.value.span)));
+    }
+}
+
+record! {
+    /// Named settings that deployments can share.
+    "a profile"
+    pub struct ProfileSpec {
+        /// The settings, as in the server's configuration file.
+        config: optional ConfigTable,
+    }
+}
+
+/// Server settings. Their values are parsed later, when the engine and version are known.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ConfigTable {
+    /// The settings, sorted by name.
+    pub entries: Vec<ConfigEntry>,
+    /// The names that `unset` removes.
+    pub unset: Vec<Unset>,
+}
+
+/// One setting as written.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ConfigEntry {
+    /// The directive's or option's name.
+    pub name: Spanned<String>,
+    pub value: RawNode,
+    /// Where lower layers set the same name, oldest first.
+    pub overridden_spans: Vec<Span>,
+}
+
+impl Decode for ConfigTable {
+    const EXPECTED: &'static str = "a table of the server's own settings";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let entries = table
+            .entries
+            .iter()
+            .map(|(name, entry)| ConfigEntry {
+                name: Spanned::new(name.clone(), entry.key_span),
+                value: entry.value.clone(),
+                overridden_spans: entry.overridden_spans.clone(),
+            })
+            .collect();
+        Some(ConfigTable { entries, unset: table.unset.clone() })
+    }
+}
+
+impl DescribeSyntax for ConfigTable {
+    fn shape() -> Shape {
+        Shape::Config
+    }
+}
+
+record! {
+    /// What a server was compiled with, if it differs from the usual build.
+    "a build"
+    pub struct BuildSpec {
+        /// TLS (true if absent).
+        tls: optional bool,
+        /// Active defragmentation, which needs the bundled jemalloc (true if absent).
+        defrag: optional bool,
+        /// Support for systemd notification (true if absent).
+        systemd: optional bool,
+        /// The modules it loads, such as `["search", "json"]`; their settings can then be used. `true` means any
+        /// modules: unknown settings are then accepted. For memcached: the parts of special builds, such as the
+        /// proxy.
+        modules: optional LoadedModules,
+        /// For estimates of memory. If absent, they cover both kinds of jemalloc on hosts.
+        allocator: optional Allocator,
+    }
+}
+
+choice! {
+    /// The memory allocator of Redis or Valkey.
+    "an allocator"
+    pub enum Allocator {
+        /// The bundled one, as in the official images and in builds from source.
+        Jemalloc = "jemalloc",
+        /// That of the system, as in the packages of Debian and Ubuntu. Small keys take up to 28% more.
+        SystemJemalloc = "system-jemalloc",
+        /// glibc's: `MALLOC=libc`.
+        Libc = "libc",
+    }
+}
+
+choice! {
+    /// A module whose settings are known.
+    "a module"
+    pub enum Module {
+        /// Search and secondary indexes (`search-*`).
+        Search = "search",
+        /// JSON documents (`json-*`).
+        Json = "json",
+        /// Time series (`ts-*`).
+        Timeseries = "timeseries",
+        /// Bloom and cuckoo filters (`bf-*`, `cf-*`).
+        Bloom = "bloom",
+    }
+}
+
+impl Module {
+    pub(crate) const fn feature(self) -> Feature {
+        match self {
+            Module::Search => Feature::Search,
+            Module::Json => Feature::Json,
+            Module::Timeseries => Feature::Timeseries,
+            Module::Bloom => Feature::Bloom,
+        }
+    }
+}
+
+/// The modules that a server loads.
+#[derive(Debug, Clone, PartialEq)]
+pub enum LoadedModules {
+    /// `true` for any modules, `false` for none.
+    Any(bool),
+    /// The listed modules.
+    Named(Vec<Spanned<Module>>),
+}
+
+impl Decode for LoadedModules {
+    const EXPECTED: &'static str = "a list of modules, or `true` for any";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        match &node.value {
+            RawValue::Bool(any) => Some(LoadedModules::Any(*any)),
+            RawValue::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
+        }
+    }
+}
+
+impl DescribeSyntax for LoadedModules {
+    fn shape() -> Shape {
+        Shape::AnyOf(vec![bool::shape(), Vec::<Spanned<Module>>::shape()])
+    }
+}
+
+record! {
+    /// A user that servers log in as on other servers.
+    "credentials"
+    pub struct CredentialsSpec {
+        /// The ACL user (the default user if absent).
+        user: optional String,
+        /// The password.
+        password: required SecretRef,
+    }
+}
+
+record! {
+    /// The ACL user that `drift` logs in as.
+    "an observer"
+    pub struct ObserverSpec {
+        /// The ACL user. It gets exactly the permissions that `drift` needs.
+        user: required String,
+        /// Its password.
+        password: required SecretRef,
+        /// Whether `analyze` may also sample keys: their names, sizes and ages, but no values (false if absent).
+        /// Sentinels have no keys, and ignore it.
+        analyze: optional bool,
+    }
+}
+
+record! {
+    /// Certificates, and which connections use TLS.
+    "a TLS table"
+    pub struct TlsSpec {
+        /// The port for TLS, if the plain port stays open too (if absent, the only port uses TLS). It counts up like
+        /// `port`.
+        port: optional crate::spec::scalars::Port,
+        /// The server's certificate: a path on the host.
+        cert_file: required String,
+        /// The key of the certificate: a path on the host.
+        key_file: required String,
+        /// The password of the key, if it has one.
+        key_file_password: optional SecretRef,
+        /// The file with certificate authorities: a path on the host.
+        ca_cert_file: optional String,
+        /// A directory with certificate authorities: a path on the host.
+        ca_cert_dir: optional String,
+        /// The name that all certificates of these servers are valid for. `drift` checks it before it logs in (the
+        /// `address` of the host if absent).
+        server_name: optional String,
+        /// Whether clients need a certificate (if absent, the server's default: they do).
+        auth_clients: optional AuthClients,
+        /// Whether replication uses TLS (true if absent and there are replicas).
+        replication: optional bool,
+        /// Whether the cluster bus uses TLS (true if absent).
+        cluster_bus: optional bool,
+    }
+}
+
+choice! {
+    /// Whether clients need a certificate.
+    "a rule for client certificates"
+    pub enum AuthClients {
+        /// Required.
+        Required = "required",
+        /// Optional, but checked if present.
+        Optional = "optional",
+        /// Not needed and not checked.
+        No = "no",
+    }
+}
+
+record! {
+    /// What differs on one node.
+    "a node"
+    pub struct NodeSpec {
+        /// Its port (derived from the deployment's if absent).
+        port: optional crate::spec::scalars::Port,
+        /// Its data directory (derived from the deployment's if absent).
+        data_dir: optional DataDir,
+        /// Server settings that override the deployment's.
+        config: optional ConfigTable,
+    }
+}
+
+choice! {
+    /// What must fail for a deployment to stop serving.
+    "a failure to survive"
+    pub enum Survives {
+        /// It may stop serving after any failure.
+        Nothing = "nothing",
+        /// It keeps serving when any one host fails.
+        Host = "host",
+        /// It keeps serving when any one zone fails.
+        Zone = "zone",
+    }
+}
+
+choice! {
+    /// What the data are for.
+    "a purpose"
+    pub enum Purpose {
+        /// A cache: the data can be computed again.
+        Cache = "cache",
+        /// A store: the data exist nowhere else.
+        Store = "store",
+        /// A queue: work to be done, each item once.
+        Queue = "queue",
+    }
+}
+
+choice! {
+    /// The kind of disk that the data directory is on.
+    "a kind of disk"
+    pub enum Disk {
+        /// Local flash or better.
+        Fast = "fast",
+        /// Spinning or network disks.
+        Slow = "slow",
+    }
+}
+
+choice! {
+    /// The level of a lint.
+    "a lint level"
+    pub enum LintLevel {
+        /// Findings are errors.
+        Error = "error",
+        /// Findings are warnings.
+        Warn = "warn",
+        /// Findings are recommendations, and never fail a command.
+        Info = "info",
+        /// Like `info`, with the lowest priority.
+        Hint = "hint",
+        /// Findings are not reported.
+        Allow = "allow",
+    }
+}
+
+record! {
+    /// A lint level with a reason and an expiry date.
+    "a lint level"
+    pub struct LintSpec {
+        /// How findings are reported.
+        level: required LintLevel,
+        /// Why, for readers of the spec.
+        reason: optional String,
+        /// The last day it applies (forever if absent). After that day, the finding is reported again.
+        until: optional Date,
+    }
+}
+
+/// The value of a lint: its level, alone or in a table.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Lint(pub LintSpec);
+
+impl Lint {
+    /// Whether its last day is before `today`.
+    pub fn is_expired(&self, today: Date) -> bool {
+        self.until.is_some_and(|until| until.value < today)
+    }
+}
+
+impl std::ops::Deref for Lint {
+    type Target = LintSpec;
+
+    fn deref(&self) -> &LintSpec {
+        &self.0
+    }
+}
+
+impl Decode for Lint {
+    const EXPECTED: &'static str =
+        "a lint level, `\"allow\"` or `{ level = \"allow\", reason = \"…\", until = 2027-03-01 }`";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        match &node.value {
+            RawValue::Text(_) => {
+                let level = LintLevel::decode(node, decoder).map(|level| Spanned::new(level, node.span));
+                Some(Lint(LintSpec { level, reason: None, until: None }))
+            }
+            RawValue::Table(_) => LintSpec::decode(node, decoder).map(Lint),
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
+        }
+    }
+}
+
+impl DescribeSyntax for Lint {
+    fn shape() -> Shape {
+        Shape::AnyOf(vec![LintLevel::shape(), LintSpec::shape()])
+    }
+
+    fn map_shape() -> Shape {
+        Shape::Lints(Box::new(Self::shape()))
+    }
+}

@@ -1,0 +1,282 @@
+//! A deployment of Redis or Valkey.
+
+use cachewright_diagnostic::Spanned;
+use cachewright_servers::catalog::VersionRange;
+
+use super::common::{
+    BuildSpec, ConfigTable, CredentialsSpec, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
+};
+use super::platform::{ContainerSpec, ManagedSpec, Platform};
+use super::service::ServiceSpec;
+use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
+use crate::spec::host_paths::{DataDir, HostPath};
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::scalars::{ByteSize, OneOrMany, Port, UserPassword};
+use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
+
+record! {
+    /// Servers of one engine and version that belong together.
+    "a deployment"
+    pub struct RedisSpec {
+        /// The version: a minor (`"7.2"`, any patch of it) or a patch (`"7.2.6"`).
+        version: required VersionRange,
+        /// How its nodes work together.
+        topology: required TopologyKind,
+        /// Where it runs (the spec's `platform` if absent).
+        platform: optional Platform,
+        /// The port of its nodes (6379 if absent); further nodes on the same host count up from it.
+        port: optional Port,
+        /// The hosts of a standalone or cluster deployment: names under `hosts`. A host can be listed several times.
+        hosts: optional Vec<Spanned<String>>,
+        /// The number of standalone servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
+        #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
+        count: optional i64,
+        /// The host of the first primary in a replicated or sentinel deployment. Later, failovers decide.
+        initial_primary: optional String,
+        /// The replicas' hosts. In a cluster and on platforms without hosts, the number of replicas of each primary (0
+        /// if absent).
+        replicas: optional Replicas,
+        /// The number of shards of a cluster.
+        #[validate(range(min = 1, max = 1000, message = "1 to 1000 shards"))]
+        shards: optional i64,
+        /// The sentinels that watch it, in a sentinel deployment.
+        sentinel: optional SentinelTable,
+        /// The user that replicas log in as on their primary. Its permissions are derived.
+        replication: optional CredentialsSpec,
+        /// The user that `drift` logs in as. Its permissions are derived.
+        observer: optional ObserverSpec,
+        /// Certificates, and which connections use TLS.
+        tls: optional TlsSpec,
+        /// What the servers were compiled with, if it differs from the usual build.
+        build: optional BuildSpec,
+        /// The directory for data on the host (`/var/lib/ENGINE/NAME-PORT` if absent). Nodes whose names end in their
+        /// port get their own directory in it.
+        data_dir: optional DataDir,
+        /// The directory on the host where rendered files are installed, one directory for each node
+        /// (`/etc/cachewright/NAME` if absent).
+        install_dir: optional HostPath,
+        /// The system user and the binary that run the servers.
+        service: optional ServiceSpec,
+        /// The image and volumes, with Compose or Kubernetes.
+        container: optional ContainerSpec,
+        /// The node type and endpoint, on a managed service.
+        managed: optional ManagedSpec,
+        /// The failure that it must survive. `check` proves that it does (nothing is proven if absent).
+        survives: optional Survives,
+        /// What its data is for.
+        purpose: optional Purpose,
+        /// How many bytes clients write per second: a number, or a string such as `"5mb"`.
+        write_rate: optional ByteSize,
+        /// The kind of disk that the data directory is on.
+        disk: optional Disk,
+        /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
+        profiles: optional Vec<Spanned<String>>,
+        /// Server settings, with the names of the configuration file.
+        config: optional ConfigTable,
+    }
+    maps {
+        /// Settings of single nodes, by node name.
+        nodes: NodeSpec,
+        /// ACL users, by name. If any are declared, the default user is off unless it is declared too.
+        users: UserSpec,
+        /// The pinned host, port and role of each node of a cluster, by node name. `place -o` generates this table.
+        pins: PinSpec,
+        /// Lint levels for this deployment, by rule name. They override the spec's.
+        lints: Lint,
+    }
+}
+
+choice! {
+    /// How the nodes of a deployment work together.
+    "a topology"
+    pub enum TopologyKind {
+        /// Independent servers.
+        Standalone = "standalone",
+        /// A primary with replicas. Failover is manual.
+        Replicated = "replicated",
+        /// A primary with replicas. Sentinel does the failover.
+        Sentinel = "sentinel",
+        /// A cluster with shards.
+        Cluster = "cluster",
+    }
+}
+
+/// The value of `replicas`: hosts, or a number per shard.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Replicas {
+    /// The replicas' hosts.
+    Hosts(Vec<Spanned<String>>),
+    /// The number of replicas of each shard.
+    PerShard(u16),
+}
+
+/// How many replicas a shard can have.
+const MAX_REPLICAS: u16 = 100;
+
+impl DescribeSyntax for Replicas {
+    fn shape() -> Shape {
+        const PER_SHARD: &Scalar = &Scalar {
+            name: "number of replicas",
+            doc: "The number of replicas of each shard.",
+            forms: &[ScalarSyntax::Integer(0, MAX_REPLICAS as i64)],
+        };
+        Shape::AnyOf(vec![Vec::<Spanned<String>>::shape(), Shape::Scalar(PER_SHARD)])
+    }
+}
+
+impl Decode for Replicas {
+    const EXPECTED: &'static str = "a list of hosts, or a number";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        match &node.value {
+            RawValue::List(_) => Vec::decode(node, decoder).map(Replicas::Hosts),
+            RawValue::Integer(number) => match u16::try_from(*number) {
+                Ok(number) if number <= MAX_REPLICAS => Some(Replicas::PerShard(number)),
+                _ => {
+                    let title = format!("{number} replicas of each shard");
+                    let help = format!("write 0 to {MAX_REPLICAS}");
+                    crate::spec::decode::report_invalid(node.span, title, &help, decoder)
+                }
+            },
+            _ => report_wrong_type(node, Self::EXPECTED, decoder),
+        }
+    }
+}
+
+record! {
+    /// Which sentinels watch a deployment. Sentinel's settings for it (`down-after-milliseconds` and so on) go into
+    /// the same table.
+    "a deployment's sentinel table"
+    pub struct MonitorSpec {
+        /// The set of sentinels, a name under `sentinels`.
+        set: required String,
+        /// How many sentinels must agree that the primary is down.
+        quorum: required i64,
+        /// The name of the deployment in Sentinel and its clients (its own name if absent).
+        master_name: optional String,
+    }
+}
+
+/// Which sentinels monitor a deployment, and with which settings.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SentinelTable {
+    /// The name of the sentinel set.
+    pub sentinel_set: Option<Spanned<String>>,
+    /// How many sentinels must agree that the primary is down.
+    pub quorum: Option<Spanned<i64>>,
+    /// The name of the deployment in Sentinel and its clients.
+    pub master_name: Option<Spanned<String>>,
+    /// Sentinel's settings for it (`down-after-milliseconds` and so on).
+    pub settings: ConfigTable,
+}
+
+impl DescribeSyntax for SentinelTable {
+    fn shape() -> Shape {
+        Shape::WithSentinelSettings(MonitorSpec::RECORD)
+    }
+}
+
+impl Decode for SentinelTable {
+    const EXPECTED: &'static str = "a table, `{ set = \"main\", quorum = 2 }`";
+
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else {
+            return report_wrong_type(node, Self::EXPECTED, decoder);
+        };
+        let record_keys = || MonitorSpec::RECORD.fields.iter().map(|field| field.key);
+        let is_key = |name: &str| record_keys().any(|key| key == name);
+        // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
+        // missing one.
+        let is_record_field = |name: &str| {
+            let suggestion = cachewright_diagnostic::closest_match(name, record_keys());
+            is_key(name) || suggestion.is_some_and(|suggestion| table.get(suggestion).is_none())
+        };
+        let split = |record_fields: bool| {
+            let mut part = table.clone();
+            part.entries.retain(|key, _| is_record_field(key) == record_fields);
+            part.unset.retain(|unset| is_key(&unset.name.value) == record_fields);
+            RawNode { value: RawValue::Table(part), span: node.span }
+        };
+        let MonitorSpec { set, quorum, master_name } = MonitorSpec::decode(&split(true), decoder)?;
+        Some(SentinelTable {
+            sentinel_set: set,
+            quorum,
+            master_name,
+            settings: ConfigTable::decode(&split(false), decoder)?,
+        })
+    }
+}
+
+record! {
+    /// An ACL user.
+    "a user"
+    pub struct UserSpec {
+        /// Its passwords: one, or a list. Use two while you rotate a password.
+        passwords: optional OneOrMany<UserPassword>,
+        /// Its ACL rules: a string with spaces between them, or a list. They follow those that are derived from its
+        /// keyspaces and libraries.
+        rules: optional OneOrMany<String>,
+        /// The library that logs in as this user, or a list. The user gets its permissions.
+        library: optional OneOrMany<LibraryName>,
+        /// Whether it can log in (true if absent).
+        enabled: optional bool,
+        /// The keyspaces that it reads and writes. It gets a client for them.
+        keyspaces: optional Vec<Spanned<String>>,
+        /// The keyspaces that it only reads.
+        reads: optional Vec<Spanned<String>>,
+        /// How many connections one process opens to a server at most (20 if absent).
+        #[validate(range(min = 1, max = 100_000, message = "1 to 100,000 connections"))]
+        pool_size: optional i64,
+        /// How many processes log in as this user (1 if absent).
+        #[validate(range(min = 1, max = 1_000_000, message = "1 to 1,000,000 processes"))]
+        processes: optional i64,
+    }
+}
+
+choice! {
+    /// A library with known needs.
+    "a library"
+    pub enum LibraryName {
+        /// Background jobs for Ruby.
+        Sidekiq = "sidekiq",
+        /// Tasks for Python, as broker and as result backend.
+        Celery = "celery",
+        /// Jobs for Python.
+        Rq = "rq",
+        /// Jobs for Node.js and Python.
+        Bullmq = "bullmq",
+        /// Django's built-in cache backend.
+        Django = "django",
+        /// The exporter for Prometheus.
+        RedisExporter = "redis-exporter",
+    }
+}
+
+record! {
+    /// Where a node of a cluster is pinned.
+    "a pin"
+    pub struct PinSpec {
+        /// The host, a name under `hosts`.
+        host: required String,
+        /// The port.
+        port: required Port,
+        /// The shard, counted from 1.
+        #[validate(range(min = 1, max = 1000, message = "a shard, counted from 1"))]
+        shard: required i64,
+        /// The initial role. Later, failovers decide.
+        role: required PinRole,
+        /// The slots of the shard, such as `"0-5460"`, on the pin of its initial primary.
+        slots: optional String,
+    }
+}
+
+choice! {
+    /// The initial role of a node.
+    "a role"
+    pub enum PinRole {
+        /// The primary.
+        Primary = "primary",
+        /// A replica.
+        Replica = "replica",
+    }
+}

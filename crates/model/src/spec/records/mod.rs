@@ -1,0 +1,38 @@
+//! The records of the spec language, one file per family. A record defines what can be written; `model` interprets it
+//! together with the others.
+
+mod artifact;
+mod baseline;
+mod common;
+mod deployment;
+mod facts;
+mod integrations;
+mod keyspace;
+mod memcached;
+mod platform;
+mod root;
+mod sentinels;
+mod service;
+
+pub(crate) use self::artifact::ArtifactSpec;
+pub use self::artifact::{ArtifactEngine, ArtifactScope};
+pub use self::baseline::{AcceptSpec, BaselineSpec};
+pub(crate) use self::common::{
+    Allocator, AuthClients, ConfigEntry, ConfigTable, LoadedModules, ObserverSpec,
+};
+pub use self::common::{
+    BuildSpec, CredentialsSpec, Disk, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
+    Purpose, Survives, TlsSpec,
+};
+pub(crate) use self::deployment::{LibraryName, PinRole};
+pub use self::deployment::{MonitorSpec, PinSpec, RedisSpec, Replicas, TopologyKind, UserSpec};
+pub use self::facts::FactsSpec;
+pub use self::integrations::McpSpec;
+pub use self::keyspace::{DataType, Strategy};
+pub(crate) use self::keyspace::{KeyspaceSpec, Scores, ValueEncoding};
+pub use self::memcached::MemcachedSpec;
+pub(crate) use self::platform::ContainerSpec;
+pub use self::platform::Platform;
+pub use self::root::Spec;
+pub use self::sentinels::SentinelsSpec;
+pub(crate) use self::service::ServiceSpec;

@@ -1,0 +1,97 @@
+//! Where a deployment runs, and the keys that only some platforms use. The others ignore them, so that one spec can
+//! have them all.
+
+use cachewright_servers::catalog::managed::{ELASTICACHE, ManagedService, REDIS_CLOUD};
+
+use super::common::ConfigTable;
+use crate::spec::decode::{choice, record};
+use crate::spec::scalars::ByteSize;
+
+choice! {
+    /// What runs the servers.
+    "a platform"
+    pub enum Platform {
+        /// Machines with systemd.
+        Hosts = "hosts",
+        /// Docker Compose.
+        Compose = "compose",
+        /// Kubernetes, without an operator.
+        Kubernetes = "kubernetes",
+        /// Amazon ElastiCache, through Terraform.
+        Elasticache = "elasticache",
+        /// Redis Cloud, through its REST API.
+        RedisCloud = "redis-cloud",
+    }
+}
+
+impl Platform {
+    pub const fn has_containers(self) -> bool {
+        matches!(self, Platform::Compose | Platform::Kubernetes)
+    }
+
+    pub const fn is_managed(self) -> bool {
+        matches!(self, Platform::Elasticache | Platform::RedisCloud)
+    }
+
+    pub fn service(self) -> Option<&'static ManagedService> {
+        match self {
+            Platform::Elasticache => Some(&ELASTICACHE),
+            Platform::RedisCloud => Some(&REDIS_CLOUD),
+            Platform::Hosts | Platform::Compose | Platform::Kubernetes => None,
+        }
+    }
+
+    /// Its name for messages.
+    pub const fn title(self) -> &'static str {
+        match self {
+            Platform::Hosts => "hosts",
+            Platform::Compose => "Compose",
+            Platform::Kubernetes => "Kubernetes",
+            Platform::Elasticache => "ElastiCache",
+            Platform::RedisCloud => "Redis Cloud",
+        }
+    }
+}
+
+record! {
+    /// What Compose and Kubernetes need besides the settings.
+    "a container table"
+    pub struct ContainerSpec {
+        /// The image (the official one with the tag `version` if absent). It needs what the official ones have: a
+        /// shell, the client, and a `/data` that the user 999 can write to.
+        image: optional String,
+        /// Kubernetes: the size of each pod's volume (`"10gb"` if absent, `"1gb"` for sentinels).
+        volume_size: optional ByteSize,
+        /// Kubernetes: the storage class of the volumes (the cluster's default if absent).
+        storage_class: optional String,
+    }
+}
+
+record! {
+    /// What a managed service needs besides the settings.
+    "a managed table"
+    pub struct ManagedSpec {
+        /// The host name that clients connect to. Clients, `analyze` and `drift` use it.
+        endpoint: optional String,
+        /// Whether clients connect with TLS (true if absent).
+        tls: optional bool,
+        /// ElastiCache: the node type, such as `"cache.r7g.large"`. It determines `maxmemory`.
+        node_type: optional String,
+        /// ElastiCache: for how many days daily snapshots are kept (1 if absent; 0 for a cache, or with `save = []`).
+        #[validate(range(min = 0, max = 35, message = "0 to 35 days"))]
+        snapshot_days: optional i64,
+        /// ElastiCache: whether disks and snapshots are encrypted (true if absent). A change replaces the cache.
+        encryption_at_rest: optional bool,
+        /// ElastiCache: the ARN of your own key for that encryption. A change replaces the cache.
+        kms_key: optional String,
+        /// ElastiCache: the parameters that only the service has, such as `reserved-memory-percent`.
+        parameters: optional ConfigTable,
+        /// Redis Cloud: the ID of the subscription (any with a database of this name if absent).
+        subscription: optional i64,
+        /// Redis Cloud: the ID of the database, once it exists. The roles of its users need both IDs.
+        database: optional i64,
+        /// Redis Cloud: whether the subscription is an Essentials plan, and not Pro (false if absent). The plan then
+        /// determines the size and the port.
+        essentials: optional bool,
+    }
+}

@@ -1,0 +1,384 @@
+//! Finds the parts of input files that diagnostics must not quote.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::OnceLock;
+
+use cachewright_diagnostic::{Source, SourceId, Sources, Span, closest_match};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{Engine, memcached, sentinel};
+use cachewright_servers::text::acl::read_rules;
+use cachewright_servers::text::conf::split_args;
+use toml_parser::lexer::TokenKind;
+
+use super::Spec;
+use super::names::is_env_var;
+use super::parse::parse;
+use super::raw::{RawNode, RawTable, RawValue};
+use super::shape::{Field, Shape};
+
+/// An unknown key that contains one of these is treated as a misspelled secret key.
+const SECRET_KEY_FRAGMENTS: [&str; 6] = ["pas", "auth", "secret", "pwd", "pw", "credential"];
+/// The name of every secret key and directive contains one of these.
+const SECRET_WORDS: [&str; 7] = ["pass", "pasw", "masterauth", "primaryauth", "secret", "pwd", "setuser"];
+/// Keys that are expected in a reference to a secret. Any other key may be the secret itself.
+const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
+const QUOTES: [char; 2] = ['"', '\''];
+
+/// The spans to redact in a TOML or JSON file. If it does not parse or has only comments, that is the whole file.
+pub fn secret_spans_in_layer(id: SourceId, source: &Source) -> Vec<Span> {
+    let text = &source.text;
+    let Some(root) = parse(id, source).ok().filter(|root| text.is_empty() || !root.entries.is_empty()) else {
+        return vec![Sources::span(id, 0..text.len())];
+    };
+    let mut finder = SecretFinder { text, ranges: Vec::new() };
+    finder.visit_table("", &root, false);
+    for comment in toml_parser::Source::new(text).lex().filter(|token| token.kind() == TokenKind::Comment) {
+        finder.visit_comment(comment.span().start()..comment.span().end());
+    }
+    finder.into_spans(id)
+}
+
+/// The spans to redact in a server's configuration file, in addition to the passwords that `import` reads from its
+/// directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
+pub fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
+    let mut finder = SecretFinder { text: &source.text, ranges: Vec::new() };
+    for (index, line) in source.text.lines().enumerate() {
+        let range = source.line_range(index + 1);
+        let name = line.split_whitespace().next().unwrap_or_default();
+        let is_public =
+            |engine| catalog::directive(engine, name).is_some_and(|known| !may_take_secret(known));
+        if name.starts_with('#') {
+            finder.visit_comment(range);
+        } else if split_args(line.as_bytes(), 0).is_ok()
+            || is_public(Engine::Redis)
+            || is_public(Engine::Valkey)
+        {
+            if name.eq_ignore_ascii_case("user") {
+                finder.add_malformed_acl_passwords(range.clone());
+            }
+            finder.visit_line(range);
+        } else {
+            finder.ranges.push(range);
+        }
+    }
+    finder.into_spans(id)
+}
+
+/// Whether any argument of a directive can be a secret.
+pub fn may_take_secret(directive: &catalog::Directive) -> bool {
+    directive.secret || matches!(directive.name, "user" | "sentinel" | "loadmodule" | "rename-command")
+}
+
+/// Whether a template or comment names a secret or has an ACL password. If so, diagnostics never show it.
+pub fn mentions_secret(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    SECRET_WORDS.iter().any(|word| text.contains(word))
+        || text.split(is_separator).any(|word| word.ends_with("auth"))
+        || text.lines().any(|line| line.trim_start().starts_with("user ") && line.contains('>'))
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || QUOTES.contains(&c) || "#=:".contains(c)
+}
+
+/// Ignores prefixes, as in `--requirepass` and `config.requirepass`.
+pub fn is_secret_directive(word: &str) -> bool {
+    let word = word.to_ascii_lowercase();
+    key_index().secret_directives.iter().any(|name| word.ends_with(name))
+}
+
+struct SecretFinder<'a> {
+    text: &'a str,
+    ranges: Vec<Range<usize>>,
+}
+
+impl SecretFinder<'_> {
+    fn visit_table(&mut self, table_key: &str, table: &RawTable, in_secret: bool) {
+        for (key, entry) in &table.entries {
+            if in_secret
+                && is_secret_key(table_key)
+                && closest_match(key, REFERENCE_KEYS.into_iter()).is_none()
+            {
+                self.ranges.push(entry.key_span.range());
+            }
+            self.redact_after_secret_name(entry.key_span.range(), |word, _| is_secret_directive(word));
+            let is_secret = match (key.as_str(), &entry.value.value) {
+                ("env", RawValue::Text(name)) if is_env_var(name) => false,
+                ("file", RawValue::Text(_)) => false,
+                ("auth", RawValue::Text(_) | RawValue::List(_)) => true,
+                // A host named `auth-1` or the lint `shared-password` is not a misspelled secret key.
+                (_, RawValue::Table(_)) if key_index().name_map_keys.contains(table_key) => in_secret,
+                _ => in_secret || (table_key != "lints" && may_hold_secret(key)),
+            };
+            self.visit_value(key, &entry.value, is_secret);
+        }
+    }
+
+    fn visit_value(&mut self, key: &str, node: &RawNode, is_secret: bool) {
+        match &node.value {
+            RawValue::Table(table) => self.visit_table(key, table, is_secret),
+            RawValue::List(items) => {
+                let mut is_secret = is_secret;
+                for item in items {
+                    self.visit_value(key, item, is_secret);
+                    is_secret |=
+                        key == "config" && matches!(&item.value, RawValue::Text(name) if is_secret_key(name));
+                }
+            }
+            _ if is_secret => self.ranges.push(node.span.range()),
+            _ => {
+                self.redact_after_secret_name(node.span.range(), |word, _| is_secret_directive(word));
+                self.add_acl_passwords(node.span.range());
+                if matches!(key, "rules" | "user") {
+                    self.add_malformed_acl_passwords(node.span.range());
+                }
+            }
+        }
+    }
+
+    fn visit_comment(&mut self, range: Range<usize>) {
+        if mentions_secret(&self.text[range.clone()]) {
+            self.ranges.push(range);
+        } else {
+            self.add_acl_passwords(range);
+        }
+    }
+
+    /// Redacts the rest of a line that starts like `password …`, or contains `password = …` or a secret directive.
+    fn visit_line(&mut self, range: Range<usize>) {
+        let line = &self.text[range.clone()];
+        let name = line.split(is_separator).find(|word| !matches!(*word, "" | "sentinel"));
+        self.redact_after_secret_name(range.clone(), |word, tail| {
+            // A word before `=` or `:` names a setting, unless it is part of an ACL pattern such as `~auth:*`.
+            let is_key = name == Some(word)
+                || (tail.trim_start().starts_with(['=', ':']) && !word.contains(['~', '&']));
+            is_secret_directive(word) || (is_key && mentions_secret(word))
+        });
+        if let Some(offset) = line.find(" #") {
+            self.visit_comment(range.start + offset + 1..range.end);
+        }
+        self.add_acl_passwords(range);
+    }
+
+    /// Redacts everything after the first word that `names_secret` accepts, given the word and the text after it.
+    fn redact_after_secret_name(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
+        let mut rest = self.text[range.clone()].trim_end_matches(QUOTES);
+        let end = range.start + rest.len();
+        while let Some(word_len) = rest.find(is_separator) {
+            let (word, tail) = rest.split_at(word_len);
+            rest = tail.trim_start_matches(is_separator);
+            if !word.is_empty() && names_secret(word, tail) {
+                self.ranges.push(end - rest.len()..end);
+                break;
+            }
+        }
+    }
+
+    /// Redacts every invalid ACL rule from the first `>`, `<` or `#` on, as in `on>password` and `> password`.
+    fn add_malformed_acl_passwords(&mut self, range: Range<usize>) {
+        let (mut start, mut after_marker) = (range.start, false);
+        for word in self.text[range].split_inclusive(char::is_whitespace) {
+            let unquoted = word.trim_start_matches(['"', '\'', '(']);
+            let rule = unquoted.trim_end().trim_end_matches(['"', '\'', ')']);
+            after_marker |= rule.contains(['>', '<', '#']);
+            if after_marker && !read_rules(rule).errors.is_empty() {
+                let rule_start = start + word.len() - unquoted.len();
+                self.ranges.push(rule_start..rule_start + rule.len());
+            }
+            start += word.len();
+        }
+    }
+
+    /// Redacts the passwords in the ACL rules `>password` and `<password`.
+    fn add_acl_passwords(&mut self, range: Range<usize>) {
+        let mut start = range.start;
+        for word in self.text[range].split_inclusive(char::is_whitespace) {
+            let rule = word.trim_end().trim_end_matches(['"', '\'', ')']);
+            if let Some((before, password)) = rule.split_once(['>', '<'])
+                && (before.is_empty()
+                    || ["\"", "'", "(", "\\n", "\\t"].iter().any(|end| before.ends_with(end)))
+                && !password.is_empty()
+            {
+                self.ranges.push(start + before.len() + 1..start + rule.len());
+            }
+            start += word.len();
+        }
+    }
+
+    fn into_spans(self, id: SourceId) -> Vec<Span> {
+        self.ranges.into_iter().map(|range| Sources::span(id, range)).collect()
+    }
+}
+
+/// The strings in `value`, the value of the key `name`, that are certainly secrets.
+pub(crate) fn literal_secrets(name: &str, value: &RawNode) -> Vec<Span> {
+    match &value.value {
+        RawValue::Table(table) => {
+            let entries = table.entries.iter();
+            entries.flat_map(|(name, entry)| literal_secrets(name, &entry.value)).collect()
+        }
+        RawValue::List(items) => items.iter().flat_map(|item| literal_secrets(name, item)).collect(),
+        RawValue::Text(text) if is_literal_secret(name, text) => vec![value.span],
+        _ => Vec::new(),
+    }
+}
+
+fn is_literal_secret(name: &str, text: &str) -> bool {
+    match name {
+        // ACL rules: `>password` adds a password, `<password` removes one.
+        "user" | "rules" => {
+            text.split_whitespace().any(|rule| rule.trim_start_matches('(').starts_with(['>', '<']))
+        }
+        _ => !text.is_empty() && is_secret_key(name),
+    }
+}
+
+/// Whether a key, or the key it was probably meant to be, holds a secret.
+pub fn may_hold_secret(key: &str) -> bool {
+    let key = key.trim().to_ascii_lowercase().replace('_', "-");
+    let key_index = key_index();
+    if key_index.secret_keys.contains(key.as_str()) {
+        return true;
+    }
+    if key_index.non_secret_keys.contains(key.as_str()) || catalog::directive(Engine::Redis, &key).is_some() {
+        return false;
+    }
+    let is_similar = SECRET_KEY_FRAGMENTS.iter().any(|part| key.contains(part))
+        || closest_match(&key, key_index.secret_keys.iter().copied()).is_some();
+    // Looked up last, because that reads the data of all engines.
+    let is_known = || {
+        memcached::option(&key).is_some()
+            || catalog::directive(Engine::Valkey, &key).is_some()
+            || [Engine::Redis, Engine::Valkey]
+                .iter()
+                .any(|engine| sentinel::directive(*engine, &key).is_some())
+    };
+    is_similar && !is_known()
+}
+
+/// Whether a key of the language or a directive holds a secret.
+fn is_secret_key(name: &str) -> bool {
+    key_index().secret_keys.contains(name.to_ascii_lowercase().as_str())
+}
+
+/// The keys of the language and the directives that hold secrets, and all other keys of the language.
+struct KeyIndex {
+    secret_keys: BTreeSet<&'static str>,
+    secret_directives: Vec<&'static str>,
+    non_secret_keys: BTreeSet<&'static str>,
+    /// Keys of tables whose entries the user names, such as `hosts`.
+    name_map_keys: BTreeSet<&'static str>,
+}
+
+fn key_index() -> &'static KeyIndex {
+    static INDEX: OnceLock<KeyIndex> = OnceLock::new();
+    INDEX.get_or_init(|| {
+        let mut key_index = KeyIndex {
+            secret_keys: catalog::secret_setting_names().collect(),
+            secret_directives: catalog::secret_setting_names().collect(),
+            non_secret_keys: BTreeSet::new(),
+            name_map_keys: BTreeSet::new(),
+        };
+        key_index.add_fields(Spec::RECORD.fields);
+        key_index
+    })
+}
+
+impl KeyIndex {
+    fn add_fields(&mut self, fields: &'static [Field]) {
+        for field in fields {
+            let shape = (field.shape)();
+            if matches!(shape, Shape::NameMap(_)) {
+                self.name_map_keys.insert(field.key);
+            }
+            if self.add_shape(&shape) { &mut self.secret_keys } else { &mut self.non_secret_keys }
+                .insert(field.key);
+        }
+    }
+
+    /// Collects the names in a shape, and returns whether the shape itself is a secret.
+    fn add_shape(&mut self, shape: &Shape) -> bool {
+        match shape {
+            Shape::ExactlyOneKey(_) => true,
+            Shape::Record(record) | Shape::WithSentinelSettings(record) => {
+                self.add_fields(record.fields);
+                false
+            }
+            Shape::List(item) | Shape::NameMap(item) => self.add_shape(item),
+            Shape::AnyOf(choices) => {
+                // `any` would stop at the first secret, but all shapes must be read.
+                let secret = choices.iter().filter(|choice| self.add_shape(choice)).count();
+                secret > 0
+            }
+            Shape::Scalar(_)
+            | Shape::Keywords(_)
+            | Shape::Lints(_)
+            | Shape::Config
+            | Shape::KernelSettings => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn redacted(find: fn(SourceId, &Source) -> Vec<Span>, text: &str) -> Vec<&str> {
+        let mut sources = Sources::default();
+        let id = sources.add("file", text);
+        find(id, sources.get(id)).into_iter().map(|span| &text[span.range()]).collect()
+    }
+
+    #[test]
+    fn passwords_in_a_layer_are_redacted() {
+        for (text, secret) in [
+            ("users.a.passwords = ['b']", "'b'"),
+            ("mastrauth = [{ env = 'A' }, 'b']", "'b'"),
+            ("[password]\nvalue = 1234", "1234"),
+            ("password = { env = 'a-b' } # why", "'a-b'"),
+            ("rules = 'on >hunter2 ~*'", "hunter2"),
+            ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
+            ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
+        ] {
+            assert_eq!(redacted(secret_spans_in_layer, text), [secret]);
+        }
+    }
+
+    #[test]
+    fn references_and_names_are_not_redacted() {
+        let text = "passwords = [{ env = 'A' }, { file = '/a' }] # ask the author\nunset = ['requirepass', 'hz']\n\
+                    auth-user = 'z'\nlints.shared-password = 'allow'\n[redis.passports]\nversion = '7.2'";
+        assert_eq!(redacted(secret_spans_in_layer, text), [""; 0]);
+    }
+
+    #[test]
+    fn a_layer_that_does_not_parse_is_redacted_entirely() {
+        let text = "a = 1\nTOKEN=hunter2\n";
+        assert_eq!(redacted(secret_spans_in_layer, text), [text]);
+    }
+
+    #[test]
+    fn commented_and_malformed_conf_lines_are_redacted() {
+        let text =
+            "hz 10\n# it's fine\n# sentinel auth-pass m a\nrequirepass=b\nmastrauth \"c\n# user u on >d\n";
+        assert_eq!(
+            redacted(secret_spans_in_conf, text),
+            ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]
+        );
+    }
+
+    #[test]
+    fn ordinary_conf_lines_are_not_redacted() {
+        let text = "dir \"/var/lib\ntls-auth-clients no\ntls-key-file /run/secrets/key # a > b\nuser a nopass ~auth:* +auth bad\n";
+        assert_eq!(redacted(secret_spans_in_conf, text), [""; 0]);
+    }
+
+    #[test]
+    fn every_secret_key_counts_as_a_mention() {
+        for key in &key_index().secret_keys {
+            assert!(mentions_secret(key), "{key}");
+        }
+        assert!(mentions_secret("user a on >b") && !mentions_secret("{% if a > b %}"));
+    }
+}

@@ -1,0 +1,44 @@
+//! Helpers for unit tests: small specs, and what lowering makes of them. The rules of `check` do not run here.
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources};
+
+use crate::spec::{self, MemoryFiles, Spec};
+use crate::{Model, lower_layers};
+
+pub(crate) struct Lowered {
+    pub(crate) model: Option<Model>,
+    /// In source order.
+    pub(crate) diagnostics: Diagnostics,
+    pub(crate) sources: Sources,
+}
+
+/// Lowers `text` as `shop.toml`. `others` holds the files that it refers to, as `(path, text)`.
+pub(crate) fn lower_spec(text: &str, others: &[(&str, &str)]) -> Lowered {
+    let files = MemoryFiles::new(&[others, &[("shop.toml", text)]].concat());
+    let mut diagnostics = Diagnostics::default();
+    let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);
+    let model = lower_layers(&mut layers, Some(&files), |_| (), &mut diagnostics);
+    diagnostics.sort();
+    Lowered { model, diagnostics, sources: layers.sources }
+}
+
+pub(crate) fn diagnose(text: &str) -> Vec<Diagnostic> {
+    lower_spec(text, &[]).diagnostics.into_iter().collect()
+}
+
+/// The names of the rules that a spec violates, in source order.
+pub(crate) fn rule_names(text: &str) -> Vec<&'static str> {
+    diagnose(text).iter().map(|diagnostic| diagnostic.rule.name).collect()
+}
+
+/// Decodes a single-file spec without lowering it. Panics on any diagnostic.
+pub(crate) fn decode_spec(text: &str) -> (Spec, Sources) {
+    let mut diagnostics = Diagnostics::default();
+    let layers =
+        spec::load(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", text)]), &mut diagnostics);
+    let spec = spec::decode(&layers, &mut diagnostics);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}\n{text}");
+    (spec.unwrap(), layers.sources)
+}

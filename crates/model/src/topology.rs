@@ -1,0 +1,614 @@
+//! Hosts, nodes, shards, sentinels, and the deployments that they make up.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::catalog::{Target, acl};
+use cachewright_servers::text::acl::AclRule;
+use cachewright_servers::value::Value;
+
+use super::artifacts::CustomTemplates;
+use super::keyspace::Keyspace;
+use super::managed::Managed;
+use super::service::Service;
+use super::settings::{Setting, SettingValue, Settings};
+use super::users::{Permissions, evaluate_rules};
+use crate::spec::{
+    HostSpec, Lint, McpSpec, MemcachedSpec, NameMap, PinRole, Platform, Purpose, RedisSpec, SecretRef,
+    SentinelsSpec, UserPassword,
+};
+
+/// A resolved spec. All lists are sorted by name.
+#[derive(Debug, Clone)]
+pub struct Model {
+    /// False if the model was built from a server's own configuration files.
+    pub has_spec: bool,
+    /// Set if the model is one existing server in a container or unit.
+    pub runtime: Option<super::runtime::Runtime>,
+    /// Set if the model is several existing servers.
+    pub peers: super::peers::Peers,
+    pub name: String,
+    /// The Kubernetes namespace.
+    pub namespace: Option<Spanned<String>>,
+    /// The declared ones, and one for each node on another platform.
+    pub hosts: Vec<Host>,
+    /// Redis and Valkey deployments.
+    pub deployments: Vec<Deployment>,
+    pub sentinels: Vec<SentinelSet>,
+    pub memcached: Vec<Memcached>,
+    /// Only the keyspaces without errors.
+    pub keyspaces: Vec<Keyspace>,
+    pub templates: CustomTemplates,
+    /// Whether to render files for Prometheus and Grafana.
+    pub monitoring: bool,
+    /// The settings for `.mcp.json`; `None` if it is not rendered.
+    pub mcp: Option<McpSpec>,
+    /// Lint levels for the whole spec.
+    pub lints: NameMap<Lint>,
+    /// The span of the whole spec, for diagnostics that have no more specific location.
+    pub span: Span,
+}
+
+impl Model {
+    pub fn host(&self, id: HostId) -> &Host {
+        &self.hosts[id.0]
+    }
+
+    /// Identifies a host's machine by its address: hosts with the same address are one machine. Different loopback
+    /// addresses count as different machines, so that a deployment can be tried locally.
+    pub fn machine_address(&self, host: HostId) -> &str {
+        match self.host(host).address.value.as_str() {
+            "localhost" => "127.0.0.1",
+            address => address,
+        }
+    }
+
+    pub fn clusters(&self) -> impl Iterator<Item = &Deployment> {
+        self.deployments.iter().filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
+    }
+
+    pub fn sentinels_of(&self, deployment: &Deployment) -> Option<&SentinelSet> {
+        let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
+        self.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value)
+    }
+
+    /// The deployments that a sentinel set monitors, each with the index of its initial primary.
+    pub fn monitored_deployments(
+        &self,
+        set: &SentinelSet,
+    ) -> impl Iterator<Item = (&Deployment, usize, &Monitor)> {
+        self.deployments.iter().filter_map(|deployment| match &deployment.topology {
+            Topology::Sentinel { primary, monitor } if monitor.sentinel_set.value == set.name.value => {
+                Some((deployment, *primary, monitor))
+            }
+            _ => None,
+        })
+    }
+}
+
+/// A host, by its index in [`Model::hosts`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct HostId(pub usize);
+
+#[derive(Debug, Clone)]
+pub struct Host {
+    pub name: Spanned<String>,
+    /// The address that others use: an IP address or a host name.
+    pub address: Spanned<String>,
+    pub spec: HostSpec,
+    pub platform: Platform,
+}
+
+/// Ends the address of a node that only its managed service can reach. RFC 2606 reserves it.
+pub(super) const NO_ADDRESS_SUFFIX: &str = ".invalid";
+
+impl Host {
+    /// False for the nodes of a managed service, except the one that stands for its `endpoint`.
+    pub fn has_address(&self) -> bool {
+        !(self.platform.is_managed() && self.address.ends_with(NO_ADDRESS_SUFFIX))
+    }
+
+    pub fn zone(&self) -> Option<&str> {
+        self.spec.zone.as_ref().map(|zone| zone.value.as_str())
+    }
+
+    /// The address, if it is an IP address.
+    pub fn ip(&self) -> Option<std::net::IpAddr> {
+        self.address.value.parse().ok()
+    }
+
+    pub fn is_loopback(&self) -> bool {
+        is_loopback(&self.address)
+    }
+}
+
+pub fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// The name of a node and of its output directory: the host's name, or `HOST-PORT` in clusters and if a deployment
+/// has several nodes on one host. Unrelated edits to the spec do not change it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NodeId(pub String);
+
+impl fmt::Display for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// Commands of each kind that `apply` sends.
+const ADMIN_COMMANDS: [(&str, Option<&str>); 7] = [
+    ("acl", Some("setuser")),
+    ("client", Some("kill")),
+    ("cluster", Some("setslot")),
+    ("config", Some("set")),
+    ("info", None),
+    ("migrate", None),
+    ("replicaof", None),
+];
+
+/// A deployment of Redis or Valkey.
+#[derive(Debug, Clone)]
+pub struct Deployment {
+    pub name: Spanned<String>,
+    pub target: Target,
+    pub version_span: Span,
+    pub topology: Topology,
+    /// The settings that its nodes share.
+    pub shared_settings: Arc<Settings>,
+    /// The nodes, in the order of the spec's hosts; in a cluster by shard, the initial primary first.
+    pub nodes: Vec<Node>,
+    /// Whether every declared node was resolved. If not, the error is already reported, and rules must not rely on
+    /// `nodes`.
+    pub all_nodes_resolved: bool,
+    /// A spec file was unreadable or had syntax errors, so a setting that looks unset may not be.
+    pub spec_partially_parsed: bool,
+    /// The ACL users by name, including `default`; empty if none are declared.
+    pub users: Vec<User>,
+    /// The user that replicas log in as.
+    pub replication: Option<Login>,
+    /// The user that the `drift` command logs in as.
+    pub observer: Option<Login>,
+    pub tls: Option<Tls>,
+    pub service: Service,
+    /// Set on a managed service.
+    pub managed: Option<Managed>,
+    pub spec: Arc<RedisSpec>,
+    /// The names of directives with invalid values, and of `survives` and `replicas` if they could not be read. Later
+    /// rules ignore them.
+    pub invalid_settings: BTreeSet<String>,
+}
+
+impl Deployment {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
+
+    /// The user that the scripts in its containers log in as, and the password. `None` if no user fits.
+    pub fn container_login(&self) -> Option<(Option<&str>, Option<&SecretRef>)> {
+        if let Some(login) = &self.replication {
+            return Some((login.user.as_ref().map(|user| user.value.as_str()), Some(&login.password.value)));
+        }
+        if self.users.is_empty() {
+            return Some((None, self.shared_settings.get("requirepass").and_then(Setting::secret)));
+        }
+        let fits = |user: &&User| {
+            let permissions = self.permissions(user);
+            permissions.enabled
+                && permissions.allows("info", None)
+                && (permissions.nopass || user.plain_password().is_some())
+        };
+        let user = self.admin().filter(|_| !matches!(self.topology, Topology::Standalone)).or_else(|| {
+            self.users
+                .iter()
+                .filter(fits)
+                .min_by_key(|user| (user.derived_from.is_none(), user.name.value != "default"))
+        })?;
+        Some((Some(&user.name.value), user.plain_password()))
+    }
+
+    /// Every setting of one node, by name.
+    pub fn settings<'d>(&'d self, node: &'d Node) -> impl Iterator<Item = &'d Setting> {
+        self.shared_settings.with_overrides(&node.overrides)
+    }
+
+    pub fn setting<'d>(&'d self, node: &'d Node, name: &str) -> Option<&'d Setting> {
+        node.overrides.get(name).or_else(|| self.shared_settings.get(name))
+    }
+
+    /// A user's permissions on the oldest target version. The result is cached.
+    pub fn permissions<'u>(&self, user: &'u User) -> &'u Permissions {
+        user.permissions.get_or_init(|| {
+            let rules = user.rules.iter().map(|rule| &rule.value);
+            evaluate_rules(
+                rules,
+                self.target,
+                self.target.versions.first,
+                self.allows_all_channels_by_default(),
+            )
+        })
+    }
+
+    /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the oldest target version.
+    pub fn allows_all_channels_by_default(&self) -> bool {
+        let configured = self.shared_settings.get("acl-pubsub-default").map(|setting| &setting.value);
+        if let Some(SettingValue::Value(Value::Enum(word))) = configured {
+            return *word == "allchannels";
+        }
+        let known = acl::behaviour(self.target, self.target.versions.first);
+        known.is_some_and(|behaviour| behaviour.channels_open)
+    }
+
+    /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
+    pub fn replication_port(&self, node: &Node) -> u16 {
+        let tls = self.tls.filter(|tls| tls.replication);
+        tls.and_then(|_| self.setting(node, "tls-port")?.port()).unwrap_or(node.port)
+    }
+
+    /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
+    pub fn cluster_members(&self) -> Vec<ShardMember<'_>> {
+        let Topology::Cluster { shards } = &self.topology else { return Vec::new() };
+        let mut members = Vec::new();
+        for shard in shards {
+            let replicas = shard.replicas.iter().map(|&index| (index, PinRole::Replica));
+            for (index, role) in std::iter::once((shard.primary, PinRole::Primary)).chain(replicas) {
+                let node = &self.nodes[index];
+                members.push(ShardMember {
+                    node,
+                    shard,
+                    role,
+                    is_pinned: self.spec.pins.declares(&node.id.0),
+                });
+            }
+        }
+        members
+    }
+
+    pub fn has_replicas(&self) -> bool {
+        match &self.topology {
+            Topology::Standalone => false,
+            Topology::Replicated { .. } | Topology::Sentinel { .. } => self.nodes.len() > 1,
+            Topology::Cluster { shards } => shards.iter().any(|shard| !shard.replicas.is_empty()),
+        }
+    }
+
+    /// How many bytes clients write to one primary per second, if declared. All primaries share the write rate.
+    pub fn write_rate_per_primary(&self) -> Option<Spanned<u64>> {
+        let rate = self.spec.write_rate?;
+        Some(Spanned::new(rate.value.0 / self.primary_count().max(1) as u64, rate.span))
+    }
+
+    /// The bus connections of a cluster node: one to and one from each other node (`clusterLink` in cluster.h). They
+    /// count against `maxclients` (`acceptCommonHandler` in networking.c).
+    pub fn cluster_bus_connections(&self) -> u64 {
+        match self.topology {
+            Topology::Cluster { .. } => 2 * self.nodes.len().saturating_sub(1) as u64,
+            _ => 0,
+        }
+    }
+
+    /// Whether it is declared with `purpose = "cache"`, so that its data can be recomputed.
+    pub fn is_cache(&self) -> bool {
+        self.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache)
+    }
+
+    /// The number of primaries. Every standalone server counts as one.
+    pub fn primary_count(&self) -> usize {
+        match &self.topology {
+            Topology::Standalone => self.nodes.len(),
+            Topology::Replicated { .. } | Topology::Sentinel { .. } => 1,
+            Topology::Cluster { shards } => shards.len(),
+        }
+    }
+
+    pub fn user(&self, name: &str) -> Option<&User> {
+        self.users.iter().find(|user| user.name.value == name)
+    }
+
+    /// The declared user that `apply` logs in as: one with all commands and keys, preferably named `admin`.
+    pub fn admin(&self) -> Option<&User> {
+        let is_admin = |user: &&User| {
+            let Permissions { enabled, nopass, root, .. } = self.permissions(user);
+            let may_run = |(command, subcommand): &(&str, Option<&str>)| root.allows(command, *subcommand);
+            *enabled
+                && (*nopass || user.plain_password().is_some())
+                && root.all_keys
+                && ADMIN_COMMANDS.iter().all(may_run)
+        };
+        self.users.iter().filter(is_admin).min_by_key(|user| user.name.value != "admin")
+    }
+
+    pub fn node(&self, name: &str) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.id.0 == name)
+    }
+}
+
+/// How the nodes of a deployment work together. Numbers are indexes in [`Deployment::nodes`].
+#[derive(Debug, Clone, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum Topology {
+    /// Independent servers.
+    Standalone,
+    /// A primary with replicas. Failover is manual.
+    Replicated {
+        /// The initial primary.
+        primary: usize,
+    },
+    /// A primary with replicas. Sentinel does the failover.
+    Sentinel {
+        /// The initial primary.
+        primary: usize,
+        /// The sentinels that monitor it.
+        monitor: Monitor,
+    },
+    Cluster {
+        /// The shards, in order.
+        shards: Vec<Shard>,
+    },
+}
+
+impl Topology {
+    /// The initial primary of a node, which may be the node itself, and its shard.
+    pub fn primary_and_shard(&self, node: usize) -> (usize, Option<&Shard>) {
+        match self {
+            Topology::Standalone => (node, None),
+            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => (*primary, None),
+            Topology::Cluster { shards } => {
+                let shard =
+                    shards.iter().find(|shard| shard.primary == node || shard.replicas.contains(&node));
+                (shard.map_or(node, |shard| shard.primary), shard)
+            }
+        }
+    }
+
+    /// The value of `topology` in the spec.
+    pub fn name(&self) -> &'static str {
+        self.into()
+    }
+}
+
+/// How a sentinel set monitors a deployment.
+#[derive(Debug, Clone)]
+pub struct Monitor {
+    /// The name of the sentinel set.
+    pub sentinel_set: Spanned<String>,
+    /// How many sentinels must agree that the primary is down.
+    pub quorum: Spanned<i64>,
+    /// The name of the deployment in Sentinel and its clients.
+    pub master_name: String,
+    /// Per-primary `sentinel` directives, such as `down-after-milliseconds`.
+    pub settings: Settings,
+}
+
+/// The number of a shard, counted from 1. It does not change when other shards are added or removed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ShardId(pub u16);
+
+/// A shard of a cluster. Nodes are indexes in [`Deployment::nodes`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Shard {
+    pub id: ShardId,
+    /// The initial primary.
+    pub primary: usize,
+    /// The initial replicas.
+    pub replicas: Vec<usize>,
+    pub slots: Slots,
+}
+
+impl Shard {
+    /// The initial primary, followed by its replicas.
+    pub fn nodes(&self) -> impl Iterator<Item = usize> {
+        std::iter::once(self.primary).chain(self.replicas.iter().copied())
+    }
+}
+
+/// A node's position in its cluster when the cluster is created.
+#[derive(Debug, Clone, Copy)]
+pub struct ShardMember<'d> {
+    pub node: &'d Node,
+    pub shard: &'d Shard,
+    pub role: PinRole,
+    pub is_pinned: bool,
+}
+
+/// Hash slots (0 to 16383) as sorted, non-adjacent ranges.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Slots(pub Vec<SlotRange>);
+
+/// An inclusive range of hash slots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SlotRange {
+    pub first: u16,
+    pub last: u16,
+}
+
+impl Slots {
+    pub fn contains(&self, slot: u16) -> bool {
+        let index = self.0.partition_point(|range| range.last < slot);
+        self.0.get(index).is_some_and(|range| range.first <= slot)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = u16> {
+        self.0.iter().flat_map(|range| range.first..=range.last)
+    }
+}
+
+impl FromIterator<u16> for Slots {
+    /// The slots must be in ascending order.
+    fn from_iter<I: IntoIterator<Item = u16>>(slots: I) -> Self {
+        let mut ranges: Vec<SlotRange> = Vec::new();
+        for slot in slots {
+            match ranges.last_mut() {
+                Some(range) if range.last + 1 == slot => range.last = slot,
+                _ => ranges.push(SlotRange { first: slot, last: slot }),
+            }
+        }
+        Slots(ranges)
+    }
+}
+
+impl fmt::Display for Slots {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, range) in self.0.iter().enumerate() {
+            let comma = if index == 0 { "" } else { "," };
+            write!(f, "{comma}{}", range.first)?;
+            if range.first != range.last {
+                write!(f, "-{}", range.last)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A server of a deployment, a sentinel or a memcached.
+#[derive(Debug, Clone)]
+pub struct Node {
+    pub id: NodeId,
+    pub host: HostId,
+    /// The host reference or pin that declares the node.
+    pub span: Span,
+    /// The port for clients: the TLS port if no plain one is open.
+    pub port: u16,
+    /// The settings that differ from the shared ones; for a memcached, all of them.
+    pub overrides: Settings,
+}
+
+/// An ACL user.
+#[derive(Debug, Clone)]
+pub struct User {
+    /// Spans the user's declaration, or the login that it is derived from.
+    pub name: Spanned<String>,
+    pub passwords: Vec<Spanned<UserPassword>>,
+    /// The ACL rules in order, starting with `on` or `off`, without passwords.
+    pub rules: Vec<Spanned<AclRule>>,
+    /// Whether all rules are valid. If not, the error is already reported and the permissions are unknown.
+    pub rules_valid: bool,
+    /// What it is derived from; `None` if the spec declares it.
+    pub derived_from: Option<super::origin::Derivation>,
+    /// Computed on first use.
+    permissions: OnceLock<Permissions>,
+}
+
+impl User {
+    pub fn new(
+        name: Spanned<String>,
+        passwords: Vec<Spanned<UserPassword>>,
+        rules: Vec<Spanned<AclRule>>,
+        derived: Option<super::origin::Derivation>,
+    ) -> Self {
+        User {
+            name,
+            passwords,
+            rules,
+            rules_valid: true,
+            derived_from: derived,
+            permissions: OnceLock::new(),
+        }
+    }
+
+    /// The first password that is not a hash, and can therefore be used to log in.
+    pub fn plain_password(&self) -> Option<&SecretRef> {
+        self.passwords.iter().find(|password| !password.value.hashed).map(|password| &password.value.secret)
+    }
+}
+
+/// The credentials that a server logs in with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Login {
+    /// The user; `None` means the default user.
+    pub user: Option<Spanned<String>>,
+    pub password: Spanned<SecretRef>,
+}
+
+/// TLS of a deployment or a sentinel set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tls {
+    /// Whether a plain port stays open too.
+    pub has_plain_port: bool,
+    /// Whether replication uses TLS.
+    pub replication: bool,
+    /// Whether the cluster bus uses TLS.
+    pub cluster_bus: bool,
+    pub span: Span,
+}
+
+#[derive(Debug, Clone)]
+pub struct SentinelSet {
+    pub name: Spanned<String>,
+    pub target: Target,
+    pub version_span: Span,
+    /// The redis.conf directives that all sentinels share (`port`, `loglevel`).
+    pub shared_settings: Arc<Settings>,
+    /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
+    pub global_directives: Settings,
+    /// Per-node overrides of `global`.
+    pub global_overrides: BTreeMap<NodeId, Settings>,
+    pub nodes: Vec<Sentinel>,
+    /// The credentials that the sentinels use on the servers that they monitor.
+    pub auth: Option<Login>,
+    /// The user that the `drift` command logs in as on the sentinels.
+    pub observer: Option<Login>,
+    /// Their ACL users by name, including `default`; empty without an observer.
+    pub users: Vec<User>,
+    pub tls: Option<Tls>,
+    pub service: Service,
+    pub spec: Arc<SentinelsSpec>,
+    /// Directives with invalid values.
+    pub invalid_settings: BTreeSet<String>,
+}
+
+impl SentinelSet {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
+
+    /// The output directory of a sentinel set. No deployment may have this name.
+    pub fn dir_name(name: &str) -> String {
+        format!("sentinels-{name}")
+    }
+
+    /// The global `sentinel` directives of one node, in name order.
+    pub fn global_directives_for(&self, sentinel: &Sentinel) -> Vec<&Setting> {
+        match self.global_overrides.get(&sentinel.id) {
+            Some(overrides) => self.global_directives.with_overrides(overrides).collect(),
+            None => self.global_directives.list().collect(),
+        }
+    }
+
+    /// The redis.conf directives of one node, in name order.
+    pub fn settings<'s>(&'s self, sentinel: &'s Sentinel) -> impl Iterator<Item = &'s Setting> {
+        self.shared_settings.with_overrides(&sentinel.overrides)
+    }
+
+    /// Looks up a redis.conf directive of one node.
+    pub fn setting<'s>(&'s self, sentinel: &'s Sentinel, name: &str) -> Option<&'s Setting> {
+        sentinel.overrides.get(name).or_else(|| self.shared_settings.get(name))
+    }
+}
+
+/// A sentinel has the same fields as a server.
+pub type Sentinel = Node;
+
+/// A deployment of memcached.
+#[derive(Debug, Clone)]
+pub struct Memcached {
+    pub name: Spanned<String>,
+    pub target: Target,
+    pub version_span: Span,
+    pub nodes: Vec<Node>,
+    pub service: Service,
+    pub spec: Arc<MemcachedSpec>,
+    /// Options with invalid values.
+    pub invalid_settings: BTreeSet<String>,
+    /// Options already reported because memcached would misinterpret their value.
+    pub misread_options: BTreeSet<String>,
+}
+
+impl Memcached {
+    pub fn platform(&self) -> Platform {
+        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+    }
+}

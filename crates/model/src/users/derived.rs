@@ -1,0 +1,106 @@
+//! The ACL rules of derived users: replicas, sentinels and the observer.
+
+use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::text::acl::AclRule;
+
+/// The rules for what a replica sends to its primary (`syncWithMaster`, replication.c of 6.0.16 to 7.2.6): PING,
+/// REPLCONF and PSYNC; on Valkey from 8.0 also SYNC, over the second connection of dual-channel replication
+/// (`fullSyncWithReplica`, replication.c of 8.0.1). start.sh also sends ROLE and INFO keyspace to other nodes before
+/// it starts a server without data as a primary. DBSIZE would only count one database, and a replica without its
+/// primary may refuse it. No keys or channels.
+pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
+    let mut rules = Vec::new();
+    if supports_channel_acls(version) {
+        rules.push(AclRule::ResetChannels);
+    }
+    rules.extend(["ping", "psync", "replconf", "role"].map(|name| allow_command(name, None)));
+    rules.push(allow_command("info", Some("keyspace")));
+    if engine == Engine::Valkey && version >= Version::new(8, 0, 0) {
+        rules.push(allow_command("sync", None));
+    }
+    rules
+}
+
+/// The rules for what templates/container.sh sends: it probes the server, forms a cluster, and hands over before a stop.
+pub(super) fn container_rules(in_cluster: bool) -> Vec<AclRule> {
+    let mut rules = vec![allow_command("info", None)];
+    rules.extend(["pause", "unpause"].map(|sub| allow_command("client", Some(sub))));
+    if in_cluster {
+        let subcommands = ["addslots", "failover", "forget", "info", "meet", "nodes", "replicate"];
+        rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
+    } else {
+        rules.extend([allow_command("replicaof", None), allow_command("config", Some("rewrite"))]);
+    }
+    rules
+}
+
+/// The rules for what a sentinel sends to the servers that it monitors (every `redisAsyncCommand` of sentinel.c of
+/// 6.0.16, 6.2.14, 7.0.15, 7.2.6 and Valkey 8.0.1: the same set), and ROLE, which the Sentinel page on redis.io also
+/// lists. Redis 6.x has no ACL subcommands, but reads `+client|kill` as "`CLIENT` with the first argument `kill`", so
+/// the same rules work there. Coordinated failover (`SENTINEL FAILOVER name COORDINATED`, observed on Valkey 9.1.2)
+/// also sends CLIENT PAUSE and FAILOVER to a healthy primary, and CLIENT UNPAUSE afterwards. The only channel is the
+/// one that sentinels use to find each other.
+pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
+    let mut rules = Vec::new();
+    if supports_channel_acls(version) {
+        rules.extend([AclRule::ResetChannels, AclRule::Channel(b"__sentinel__:hello".to_vec())]);
+    }
+    let commands = ["exec", "info", "multi", "ping", "publish", "role", "slaveof", "subscribe"];
+    rules.extend(commands.map(|name| allow_command(name, None)));
+    let subcommands = [("client", "kill"), ("client", "setname"), ("config", "rewrite"), ("script", "kill")];
+    rules.extend(subcommands.map(|(name, sub)| allow_command(name, Some(sub))));
+    if engine == Engine::Valkey && version >= Version::new(9, 0, 0) {
+        rules.extend([
+            allow_command("failover", None),
+            allow_command("client", Some("pause")),
+            allow_command("client", Some("unpause")),
+        ]);
+    }
+    rules
+}
+
+/// The rules for the queries of `drift`: identity, role, all settings and users, and the nodes and state of a cluster.
+/// They grant no channels, and grant keys only if `analyze` may sample them. Redis 6.x reads `+config|get` as "`CONFIG`
+/// with the first argument `get`", so the same rules work there.
+pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
+    let mut rules = Vec::new();
+    if supports_channel_acls(version) {
+        rules.push(AclRule::ResetChannels);
+    }
+    rules.push(allow_command("info", None));
+    rules.extend([allow_command("config", Some("get")), allow_command("acl", Some("list"))]);
+    if in_cluster {
+        rules.extend([allow_command("cluster", Some("nodes")), allow_command("cluster", Some("info"))]);
+    }
+    if samples_keys {
+        // None of these commands reveals a key's value. `SLOWLOG` is left out because it would.
+        rules.push(AclRule::AllKeys);
+        rules.extend(
+            ["scan", "ttl", "type", if in_cluster { "readonly" } else { "select" }]
+                .map(|name| allow_command(name, None)),
+        );
+        rules.extend(["encoding", "freq", "idletime"].map(|sub| allow_command("object", Some(sub))));
+        rules.push(allow_command("memory", Some("usage")));
+    }
+    rules
+}
+
+/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow
+/// `SENTINEL CONFIG GET` without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15:
+/// "Allowing first-arg of a subcommand is not supported").
+pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
+    let mut rules =
+        vec![AclRule::ResetChannels, allow_command("info", None), allow_command("acl", Some("list"))];
+    let subcommands = ["ckquorum", "config", "masters", "sentinels", "slaves"];
+    rules.extend(subcommands.map(|sub| allow_command("sentinel", Some(sub))));
+    rules
+}
+
+/// ACLs have channels from 6.2 on.
+pub(super) fn supports_channel_acls(version: Version) -> bool {
+    version >= Version::new(6, 2, 0)
+}
+
+pub(super) fn allow_command(name: &str, sub: Option<&str>) -> AclRule {
+    AclRule::Command { allow: true, name: name.to_owned(), sub: sub.map(str::to_owned) }
+}

@@ -1,0 +1,308 @@
+//! ACL users: combines the declared users with those for replication, Sentinel and drift. This module reads and checks
+//! rules for each version, computes the resulting permissions, and derives permissions from the topology. It does not
+//! write ACL files.
+
+mod derived;
+mod keyspaces;
+mod permissions;
+mod problem;
+mod rules;
+#[cfg(test)]
+mod tests;
+mod validate;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
+use cachewright_servers::catalog::{Target, acl};
+use cachewright_servers::text::acl::{AclRule, write_acl_line};
+
+pub(crate) use self::derived::{observer_rules, sentinel_observer_rules};
+pub use self::derived::{replication_rules, sentinel_rules};
+pub use self::keyspaces::RequiredPermissions;
+pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
+pub use self::problem::AclRuleError;
+pub use self::validate::{password_hash, validate_rules};
+use super::keyspace::{Grant, Keyspace};
+use super::origin::Derivation;
+use super::topology::{Login, User};
+use crate::spec::{NameMap, Platform, SecretRef, UserPassword, UserSpec};
+
+/// The user of unauthenticated connections.
+const DEFAULT_USER: &str = "default";
+
+/// What the users of a deployment are derived from.
+#[derive(Debug, Clone, Copy)]
+pub struct UserInputs<'a> {
+    pub declared_users: &'a NameMap<UserSpec>,
+    /// The keyspaces of all deployments.
+    pub keyspaces: &'a [Keyspace],
+    /// The user that replicas log in as.
+    pub replication: Option<&'a Login>,
+    /// The user that the sentinels log in as.
+    pub sentinel_auth: Option<&'a Login>,
+    /// The user that the `drift` command logs in as.
+    pub observer: Option<&'a Login>,
+    /// Whether the observer may sample keys.
+    pub samples_keys: bool,
+    pub platform: Platform,
+    pub in_cluster: bool,
+    pub has_aof: bool,
+    pub target: &'a Target,
+    /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
+    pub all_channels_by_default: Option<bool>,
+    /// The password of the default user.
+    pub requirepass: Option<&'a Spanned<SecretRef>>,
+    /// The deployment's name, for diagnostics.
+    pub deployment: &'a str,
+    pub sources: &'a Sources,
+}
+
+/// The users by name. Empty if there are neither declared users nor credentials with a user: servers then only have
+/// their built-in default user with all permissions.
+///
+/// If users are declared but `default` is not, it is `off`. If the only users are those that servers log in as,
+/// `default` stays as it is without an ACL file: it has all permissions, with the password from `requirepass` if there
+/// is one. Rules that a server rejects are reported and left out.
+pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
+    let mut user_diagnostics = Diagnostics::default();
+    let derived = derived_users(inputs, &mut user_diagnostics);
+    let mut users = Vec::new();
+    for (name, spec) in inputs.declared_users.iter() {
+        let passwords = spec.value.passwords.as_ref().map(|list| list.value.0.clone()).unwrap_or_default();
+        let rules = vec![enabled_rule(&spec.value, name.span)];
+        let mut user = User::new(name.clone(), passwords, rules, None);
+        let login = derived.iter().find(|derived| derived.name.value == name.value);
+        match (login, &spec.value.rules) {
+            (Some(derived), Some(rules)) => {
+                user.rules_valid = false;
+                user_diagnostics.push(explicit_rules_conflict(derived, rules.span));
+            }
+            _ => add_application_rules(&mut user, spec, inputs, &mut user_diagnostics),
+        }
+        if let Some(derived) = login.filter(|_| spec.rules.is_none()) {
+            merge(&mut user, derived);
+        }
+        users.push(user);
+    }
+    users.extend(derived.into_iter().filter(|derived| !inputs.declared_users.declares(&derived.name.value)));
+    if let Some(first) = users.first().filter(|_| !inputs.declared_users.declares(DEFAULT_USER)) {
+        let span = first.name.span;
+        if inputs.declared_users.is_empty() {
+            // If replicas log in as the default user, the replication password is also the default user's password
+            // (`derived::shared` in lowering).
+            let replica_password =
+                inputs.replication.filter(|login| login.user.is_none()).map(|login| &login.password);
+            users.push(builtin_default_user(inputs.target, inputs.requirepass.or(replica_password), span));
+        } else {
+            users.push(disabled_default_user(inputs, span));
+            user_diagnostics.extend(check_default_user_logins(inputs, span));
+        }
+    }
+    users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    for user in users.iter_mut().filter(|user| user.derived_from.is_some()) {
+        user.rules.retain(|rule| !is_blocked(rule, inputs.platform));
+    }
+    for diagnostic in user_diagnostics {
+        diagnostics.push(diagnostic.owned_by(inputs.deployment));
+    }
+    users
+}
+
+/// Adds the rules for a user's keyspaces and libraries, followed by its own.
+fn add_application_rules(
+    user: &mut User,
+    spec: &UserSpec,
+    inputs: &UserInputs<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
+    let is_known =
+        |name: &Spanned<String>| grants.iter().any(|grant| grant.keyspace.name.value == name.value);
+    let derived = keyspaces::rules(&grants, spec.libraries(), inputs.target, inputs.in_cluster);
+    user.rules.extend(derived.into_iter().filter(|rule| !is_blocked(rule, inputs.platform)));
+    let before = diagnostics.len();
+    let own = rules::parse_and_validate(inputs, &user.name, spec, diagnostics);
+    // Servers reject a pattern after `~*`.
+    let mut has_all_keys = user.rules.iter().any(|rule| rule.value == AclRule::AllKeys);
+    user.rules.extend(own.into_iter().filter(|rule| {
+        has_all_keys &= !matches!(rule.value, AclRule::ResetKeys | AclRule::Reset);
+        !(has_all_keys && matches!(rule.value, AclRule::KeyPattern { .. }))
+    }));
+    user.rules_valid = diagnostics.len() == before && spec.keyspace_names().all(is_known);
+}
+
+/// Whether a managed service lacks the command of a rule.
+fn is_blocked(rule: &AclRule, platform: Platform) -> bool {
+    let AclRule::Command { name, sub, .. } = rule else { return false };
+    platform.service().is_some_and(|service| service.blocks(name, sub.as_deref()))
+}
+
+fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
+    Spanned::new(password.value.clone().into(), password.span)
+}
+
+/// Servers replay the transactions in the AOF with its permissions: see the rule `lost-transactions`.
+fn disabled_default_user(inputs: &UserInputs<'_>, span: Span) -> User {
+    let permissions =
+        all_permissions(inputs.target).filter(|_| inputs.has_aof && !inputs.platform.is_managed());
+    let rules =
+        std::iter::once(AclRule::Off).chain(permissions).map(|rule| Spanned::new(rule, span)).collect();
+    User::new(Spanned::new(DEFAULT_USER.to_owned(), span), Vec::new(), rules, Some(Derivation::Users))
+}
+
+fn all_permissions(target: &Target) -> impl Iterator<Item = AclRule> {
+    let channels = derived::supports_channel_acls(target.versions.first).then_some(AclRule::AllChannels);
+    [AclRule::AllKeys].into_iter().chain(channels).chain([AclRule::AllCommands])
+}
+
+/// The users of sentinels: the observer, and the default user as it is without an ACL file.
+pub(crate) fn sentinel_users(
+    observer: &Login,
+    target: &Target,
+    requirepass: Option<&Spanned<SecretRef>>,
+    diagnostics: &mut Diagnostics,
+) -> Vec<User> {
+    let Some(user) = derived_user(observer, Derivation::Observer, sentinel_observer_rules(), diagnostics)
+    else {
+        return Vec::new();
+    };
+    let mut users = vec![builtin_default_user(target, requirepass, user.name.span), user];
+    users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
+    users
+}
+
+/// The default user as it is without an ACL file. It must be in the file, because otherwise the server leaves it
+/// open, even with `requirepass` (measured from 6.0.20 to 9.1.2).
+fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>>, span: Span) -> User {
+    let mut rules = vec![AclRule::On];
+    let passwords: Vec<_> = requirepass.map(plain_password).into_iter().collect();
+    if passwords.is_empty() {
+        rules.push(AclRule::NoPass);
+    }
+    rules.extend(all_permissions(target));
+    let rules = rules.into_iter().map(|rule| Spanned::new(rule, span)).collect();
+    let name = Spanned::new(DEFAULT_USER.to_owned(), span);
+    User::new(name, passwords, rules, Some(Derivation::Users))
+}
+
+/// Reports servers that would log in as the default user although it is off.
+fn check_default_user_logins(inputs: &UserInputs<'_>, users: Span) -> Vec<Diagnostic> {
+    let logins = [
+        (inputs.replication, "replicas log", "replication"),
+        (inputs.sentinel_auth, "the sentinels log", "auth"),
+    ];
+    let has_non_default_user =
+        |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER);
+    let logins = logins.into_iter().filter_map(|(login, actor, key)| Some((login?, actor, key)));
+    logins
+        .filter(|(login, ..)| !has_non_default_user(login))
+        .map(|(login, actor, key)| {
+            let title = format!("{actor} in as the default user, which is off");
+            Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, login.password.span, title)
+                .related(users, "declaring users turns the default user off")
+                .help(format!(
+                    "set a user in `{key}` (its rights are derived), or declare the user `default`"
+                ))
+        })
+        .collect()
+}
+
+fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
+    let on = spec.enabled.as_ref().is_none_or(|enabled| enabled.value);
+    let span = spec.enabled.as_ref().map_or(name, |enabled| enabled.span);
+    Spanned::new(if on { AclRule::On } else { AclRule::Off }, span)
+}
+
+/// The users that replicas and sentinels log in as; a single one if both use the same name. No permissions are derived
+/// for the default user.
+fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
+    let target = inputs.target;
+    let (engine, version) = (target.engine, target.versions.first);
+    let mut replication = replication_rules(engine, version);
+    if inputs.platform.has_containers() {
+        replication.extend(derived::container_rules(inputs.in_cluster));
+    }
+    let logins = [
+        (inputs.replication, Derivation::Replication, replication),
+        (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
+        (
+            inputs.observer,
+            Derivation::Observer,
+            observer_rules(version, inputs.in_cluster, inputs.samples_keys),
+        ),
+    ];
+    let mut users: Vec<User> = Vec::new();
+    for (login, derivation, rules) in logins {
+        let Some(user) = login.and_then(|login| derived_user(login, derivation, rules, diagnostics)) else {
+            continue;
+        };
+        match users.iter_mut().find(|other| other.name.value == user.name.value) {
+            Some(other) => merge(other, &user),
+            None => users.push(user),
+        }
+    }
+    users
+}
+
+/// The user of a login, with derived permissions. Returns `None` for the default user, whose permissions are never
+/// derived.
+fn derived_user(
+    login: &Login,
+    derivation: Derivation,
+    rules: Vec<AclRule>,
+    diagnostics: &mut Diagnostics,
+) -> Option<User> {
+    let name = login.user.as_ref()?;
+    if name.value == DEFAULT_USER {
+        if derivation == Derivation::Observer {
+            let title = "the observer cannot be the default user";
+            let diagnostic = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, name.span, title);
+            diagnostics.push(diagnostic.help("use another user: it gets exactly the rights that it needs"));
+        }
+        return None;
+    }
+    if let Err(error) = write_acl_line(&name.value, &[]) {
+        let title = "this is not a valid user name";
+        diagnostics.push(Diagnostic::new(builtin::UNREPRESENTABLE, name.span, title).note(error.to_string()));
+        return None;
+    }
+    let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| Spanned::new(rule, name.span)).collect();
+    Some(User::new(name.clone(), vec![plain_password(&login.password)], rules, Some(derivation)))
+}
+
+/// Adds the passwords and permissions of a user to another one with the same name, except the first rule (`on`).
+fn merge(user: &mut User, other: &User) {
+    for password in &other.passwords {
+        if !user.passwords.iter().any(|known| known.value == password.value) {
+            user.passwords.push(password.clone());
+        }
+    }
+    for rule in other.rules.iter().skip(1) {
+        // Skip duplicate rules: a second `resetchannels` would revoke the channels granted so far.
+        if !user.rules.iter().any(|known| known.value == rule.value) {
+            user.rules.push(rule.clone());
+        }
+    }
+    user.derived_from = user.derived_from.or(other.derived_from);
+}
+
+fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
+    let (actor, key) = match derived.derived_from {
+        Some(Derivation::SentinelAuth) => ("the sentinels log", "auth"),
+        Some(Derivation::Observer) => ("drift logs", "observer"),
+        _ => ("replicas log", "replication"),
+    };
+    let name = &derived.name.value;
+    Diagnostic::new(
+        builtin::DERIVED_BY_HAND,
+        rules,
+        format!("the rules of `{name}` are derived: {actor} in as it"),
+    )
+    .related(derived.name.span, format!("`{key}` names it here"))
+    .help("remove `rules`, or move them to another user")
+}
+
+/// Whether new users can use all channels on the oldest target version.
+fn allows_all_channels_by_default(inputs: &UserInputs<'_>) -> bool {
+    let known = acl::behaviour(inputs.target, inputs.target.versions.first);
+    inputs.all_channels_by_default.unwrap_or_else(|| known.is_some_and(|behaviour| behaviour.channels_open))
+}

@@ -1,0 +1,341 @@
+//! Computes a user's permissions by simulating `ACLSetUser` (acl.c of 6.0.16, 6.2.14, 7.0.15, 7.2.6) with the
+//! commands of one version. `validate.rs` checks whether a server accepts the rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cachewright_servers::catalog::acl::CatalogCommand;
+use cachewright_servers::catalog::{Catalog, CommandSet, Version, VersionCommands, acl};
+use cachewright_servers::text::acl::AclRule;
+
+/// A user's permissions after all of its rules.
+#[derive(Debug, Clone)]
+pub struct Permissions {
+    /// Whether it is `on`.
+    pub enabled: bool,
+    /// Whether its rules end up with `nopass`. A later password cancels it.
+    pub nopass: bool,
+    /// Whether its rules add a password that no later rule removes.
+    pub has_password: bool,
+    /// The root selector: the rules outside parentheses.
+    pub root: AclSelector,
+    /// Additional selectors. Each applies independently.
+    pub selectors: Vec<AclSelector>,
+}
+
+impl Permissions {
+    /// The root selector, followed by the others.
+    pub fn all_selectors(&self) -> impl Iterator<Item = &AclSelector> {
+        std::iter::once(&self.root).chain(&self.selectors)
+    }
+
+    /// Whether any selector allows the command.
+    pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
+        self.all_selectors().any(|selector| selector.allows(name, sub))
+    }
+}
+
+/// An ACL selector: commands, keys and channels that can be used together.
+#[derive(Debug, Clone)]
+pub struct AclSelector {
+    pub all_keys: bool,
+    /// Key patterns, as `(can_read, can_write, pattern)`.
+    pub keys: Vec<(bool, bool, Vec<u8>)>,
+    pub all_channels: bool,
+    /// Channel patterns.
+    pub channels: Vec<Vec<u8>>,
+    /// The allowed databases; `None` means all.
+    pub databases: Option<BTreeSet<u32>>,
+    /// Commands and subcommands (`config|get`).
+    commands: CommandSet,
+    /// Commands that are only allowed with a certain first argument.
+    allowed_first_args: BTreeSet<(String, String)>,
+    context: AclContext,
+}
+
+/// The server version that rules are evaluated for.
+#[derive(Debug, Clone)]
+struct AclContext {
+    catalog: Catalog,
+    version: Version,
+    commands: Arc<VersionCommands>,
+    all_channels_by_default: bool,
+}
+
+/// The permissions that rules give on a version. `channels_open` is true if `acl-pubsub-default` is `allchannels`.
+pub fn evaluate_rules<'r>(
+    rules: impl IntoIterator<Item = &'r AclRule>,
+    catalog: impl Into<Catalog>,
+    version: Version,
+    channels_open: bool,
+) -> Permissions {
+    let catalog = catalog.into();
+    let context = AclContext {
+        catalog,
+        version,
+        commands: VersionCommands::for_version(catalog, version),
+        all_channels_by_default: channels_open,
+    };
+    let new_user = || Permissions {
+        enabled: false,
+        nopass: false,
+        has_password: false,
+        root: AclSelector::new(&context),
+        selectors: Vec::new(),
+    };
+    let mut permissions = new_user();
+    for rule in rules {
+        match rule {
+            AclRule::On => permissions.enabled = true,
+            AclRule::Off => permissions.enabled = false,
+            AclRule::NoPass => (permissions.nopass, permissions.has_password) = (true, false),
+            AclRule::ResetPass => (permissions.nopass, permissions.has_password) = (false, false),
+            AclRule::AddHash(_) | AclRule::AddPassword(_) => {
+                (permissions.nopass, permissions.has_password) = (false, true);
+            }
+            AclRule::Reset => permissions = new_user(),
+            AclRule::ClearSelectors => permissions.selectors.clear(),
+            AclRule::Selector(inner) => {
+                let mut selector = AclSelector::new(&context);
+                for rule in inner {
+                    selector.apply(rule);
+                }
+                permissions.selectors.push(selector);
+            }
+            other => permissions.root.apply(other),
+        }
+    }
+    permissions
+}
+
+impl AclSelector {
+    fn new(context: &AclContext) -> Self {
+        AclSelector {
+            all_keys: false,
+            keys: Vec::new(),
+            all_channels: context.all_channels_by_default,
+            channels: Vec::new(),
+            databases: None,
+            commands: CommandSet::default(),
+            allowed_first_args: BTreeSet::new(),
+            context: context.clone(),
+        }
+    }
+
+    /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
+    pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
+        let Some(sub) = sub else { return self.has_command_bit(name, None) };
+        let is_subcommand = acl::command(self.context.catalog, name, Some(sub)).is_some_and(|command| {
+            self.context.commands.has_subcommands && command.at(self.context.version).is_some()
+        });
+        if is_subcommand {
+            return self.has_command_bit(name, Some(sub));
+        }
+        self.has_command_bit(name, None)
+            || self.allowed_first_args.contains(&(name.to_owned(), sub.to_owned()))
+    }
+
+    fn has_command_bit(&self, name: &str, sub: Option<&str>) -> bool {
+        acl::command_index(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
+    }
+
+    /// The commands and subcommands that are allowed with all arguments.
+    pub fn commands(&self) -> impl Iterator<Item = &'static CatalogCommand> + '_ {
+        let commands = acl::commands(self.context.catalog);
+        self.commands.indexes().map(|index| &commands[index])
+    }
+
+    /// Whether its patterns allow reading a key, or writing it.
+    pub fn allows_key(&self, key: &str, to_write: bool) -> bool {
+        let matches = |pattern: &[u8]| {
+            glob::Pattern::new(&String::from_utf8_lossy(pattern).replace("[^", "[!"))
+                .is_ok_and(|pattern| pattern.matches(key))
+        };
+        self.all_keys
+            || self
+                .keys
+                .iter()
+                .any(|(read, write, pattern)| *(if to_write { write } else { read }) && matches(pattern))
+    }
+
+    pub fn has_all_commands(&self) -> bool {
+        self.commands.is_superset(&self.context.commands.all)
+    }
+
+    /// Whether no command is allowed, not even with a certain first argument.
+    pub fn has_no_commands(&self) -> bool {
+        self.commands.is_empty() && self.allowed_first_args.is_empty()
+    }
+
+    /// Whether both grant the same permissions, however their rules are written.
+    pub fn is_equivalent(&self, other: &AclSelector) -> bool {
+        self.normalized_scope() == other.normalized_scope()
+            && self.commands.has_same_commands(&other.commands)
+    }
+
+    /// Whether this allows all commands of `other`, on the same keys and channels.
+    pub fn includes(&self, other: &AclSelector) -> bool {
+        self.normalized_scope() == other.normalized_scope() && self.missing_commands(other).next().is_none()
+    }
+
+    /// The names of commands that the other allows and this one does not.
+    pub fn missing_commands<'a>(&'a self, other: &'a AclSelector) -> impl Iterator<Item = String> + 'a {
+        let whole = other.commands().filter(|command| {
+            let (name, sub) =
+                command.name.split_once('|').map_or((command.name, None), |(n, s)| (n, Some(s)));
+            !self.has_command_bit(name, sub)
+        });
+        let arguments = other.allowed_first_args.difference(&self.allowed_first_args);
+        whole
+            .map(|command| command.name.to_owned())
+            .chain(arguments.map(|(name, argument)| format!("{name}|{argument}")))
+    }
+
+    /// Everything except the commands, normalized: separate patterns for reading and writing are merged.
+    fn normalized_scope(&self) -> impl PartialEq + use<> {
+        let mut keys: BTreeMap<Vec<u8>, (bool, bool)> = BTreeMap::new();
+        for (read, write, pattern) in &self.keys {
+            let access = keys.entry(pattern.clone()).or_default();
+            *access = (access.0 || *read, access.1 || *write);
+        }
+        let channels: BTreeSet<Vec<u8>> = self.channels.iter().cloned().collect();
+        let channels = (self.all_channels, channels);
+        (self.all_keys, keys, channels, self.databases.clone(), self.allowed_first_args.clone())
+    }
+
+    fn apply(&mut self, rule: &AclRule) {
+        match rule {
+            AclRule::AllKeys => (self.all_keys, self.keys) = (true, Vec::new()),
+            AclRule::ResetKeys => (self.all_keys, self.keys) = (false, Vec::new()),
+            AclRule::KeyPattern { read, write, pattern } => {
+                self.keys.push((*read, *write, pattern.clone()));
+            }
+            AclRule::AllChannels => (self.all_channels, self.channels) = (true, Vec::new()),
+            AclRule::ResetChannels => (self.all_channels, self.channels) = (false, Vec::new()),
+            AclRule::Channel(pattern) => self.channels.push(pattern.clone()),
+            AclRule::AllCommands => {
+                self.commands.clone_from(&self.context.commands.all);
+                self.allowed_first_args.clear();
+            }
+            AclRule::NoCommands => {
+                self.commands = CommandSet::default();
+                self.allowed_first_args.clear();
+            }
+            AclRule::Category { allow, name } => self.set_category(name, *allow),
+            AclRule::Command { allow, name, sub: None } => self.set_command(name, *allow),
+            AclRule::Command { allow, name, sub: Some(sub) } => self.set_subcommand(name, sub, *allow),
+            AclRule::AllDatabases => self.databases = None,
+            AclRule::ResetDatabases => self.databases = Some(BTreeSet::new()),
+            AclRule::Databases(list) => self.databases = Some(list.iter().copied().collect()),
+            // Passwords and `on` or `off` apply to the user as a whole, not to a selector.
+            _ => {}
+        }
+    }
+
+    fn set_category(&mut self, name: &str, allow: bool) {
+        let Some(set) = self.context.commands.categories.get(name) else { return };
+        self.commands.insert_or_remove_all(set, allow);
+        let catalog = self.context.catalog;
+        let is_set =
+            |name: &str| acl::command_index(catalog, name, None).is_some_and(|index| set.contains(index));
+        self.allowed_first_args.retain(|(command, _)| !is_set(command));
+    }
+
+    /// Allows or forbids a command with all of its subcommands, or a single subcommand by its full name.
+    fn set_command(&mut self, name: &str, allow: bool) {
+        let AclContext { catalog, version, .. } = self.context;
+        let (parent, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
+        let Some(command) = acl::command(catalog, parent, sub) else { return };
+        self.set_bit(parent, sub, allow);
+        if sub.is_none() {
+            self.allowed_first_args.retain(|(other, _)| other != command.name);
+            if self.context.commands.has_subcommands {
+                for full in acl::subcommands(catalog, parent, version) {
+                    self.set_bit(parent, full.name.split_once('|').map(|(_, sub)| sub), allow);
+                }
+            }
+        }
+    }
+
+    fn set_subcommand(&mut self, name: &str, sub: &str, allow: bool) {
+        let has_subcommands = self.context.commands.has_subcommands;
+        if has_subcommands && acl::command(self.context.catalog, name, Some(sub)).is_some() {
+            self.set_bit(name, Some(sub), allow);
+        } else if allow {
+            // On 6.x, `+select +select|0` allows only `SELECT 0`. Later versions still allow every `SELECT`.
+            if !has_subcommands {
+                self.set_bit(name, None, false);
+            }
+            self.allowed_first_args.insert((name.to_owned(), sub.to_owned()));
+        }
+    }
+
+    fn set_bit(&mut self, name: &str, sub: Option<&str>, allow: bool) {
+        let Some(index) = acl::command_index(self.context.catalog, name, sub) else { return };
+        if allow {
+            self.commands.insert(index);
+        } else {
+            self.commands.remove(index);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_servers::catalog::Engine;
+    use cachewright_servers::text::acl::read_rules;
+
+    use super::*;
+
+    fn evaluate(version: &str, rules: &str) -> Permissions {
+        let read = read_rules(rules).without_spans();
+        evaluate_rules(&read, Engine::Redis, version.parse().unwrap(), version.starts_with('6'))
+    }
+
+    #[test]
+    fn the_last_rule_wins() {
+        let app = evaluate("7.0.15", "on ~app:* +@read +@write -@dangerous");
+        assert!(app.enabled && !app.nopass && !app.root.all_keys && app.root.keys.len() == 1);
+        assert!(app.allows("get", None) && app.allows("set", None));
+        assert!(!app.allows("flushall", None) && !app.allows("keys", None) && !app.allows("info", None));
+        assert!(evaluate("7.0.15", "+@write").allows("flushall", None));
+        assert!(!evaluate("7.0.15", "+info -@dangerous").allows("info", None));
+        assert!(evaluate("7.0.15", "-flushall +@all").root.has_all_commands());
+        assert!(evaluate("7.0.15", "+@all -@all").root.has_no_commands());
+        assert!(!evaluate("7.0.15", "on nopass ~* +@all reset").enabled);
+    }
+
+    #[test]
+    fn subcommands_are_separate_from_7_0_on() {
+        let config = evaluate("7.0.15", "+config -@dangerous");
+        assert!(!config.allows("config", Some("get")) && config.allows("config", Some("help")));
+        assert!(evaluate("7.0.15", "+config|get").allows("config", Some("get")));
+        assert!(!evaluate("7.0.15", "+config|get").allows("config", Some("set")));
+        // A command in a category includes its subcommands, whatever their own categories are.
+        assert!(evaluate("7.0.15", "+@slow").allows("config", Some("set")));
+        assert!(evaluate("7.0.15", "+config|set +config|get -config|set").allows("config", Some("get")));
+    }
+
+    #[test]
+    fn subcommands_are_first_arguments_before_7_0() {
+        let client = evaluate("6.2.14", "+client +client|setname");
+        assert!(!client.allows("client", Some("kill")) && client.allows("client", Some("setname")));
+        assert!(evaluate("6.2.14", "+client").allows("client", Some("kill")));
+        assert!(!evaluate("6.2.14", "+client|kill -client").allows("client", Some("kill")));
+    }
+
+    #[test]
+    fn selectors_apply_independently() {
+        let user = evaluate("7.2.6", "~a:* +get (~b:* +set) (%R~c +@read)");
+        assert_eq!(user.selectors.len(), 2);
+        assert!(user.allows("set", None) && !user.root.allows("set", None));
+        assert!(evaluate("7.2.6", "(~b +set) clearselectors").selectors.is_empty());
+    }
+
+    #[test]
+    fn channels_are_closed_from_7_0_on() {
+        assert!(evaluate("6.2.14", "+subscribe").root.all_channels);
+        assert!(!evaluate("7.2.6", "+subscribe").root.all_channels);
+        assert_eq!(evaluate("7.2.6", "&a &b").root.channels.len(), 2);
+    }
+}

@@ -1,0 +1,161 @@
+//! Reads and checks the rules of a declared user, and reports mistakes at the exact word.
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
+use cachewright_servers::catalog::Modules;
+use cachewright_servers::text;
+use cachewright_servers::text::acl::{AclRule, SpannedRule, read_rules};
+
+use super::problem::{add_syntax_help, product_version};
+use super::{UserInputs, allows_all_channels_by_default, validate};
+use crate::lower::unverified_name;
+use crate::spec::{UserSpec, literal_secret_error};
+
+/// Those of the modules that managed services have built in.
+const MODULE_CATEGORIES: [&str; 8] =
+    ["bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"];
+
+/// Returns the user's valid ACL rules in order, and reports each invalid one.
+pub(super) fn parse_and_validate(
+    inputs: &UserInputs<'_>,
+    user: &Spanned<String>,
+    spec: &UserSpec,
+    diagnostics: &mut Diagnostics,
+) -> Vec<Spanned<AclRule>> {
+    let mut parsed_rules: Vec<SpannedRule> = Vec::new();
+    let mut source_map = RuleSourceMap::default();
+    let mut has_syntax_errors = false;
+    for text in spec.rules.iter().flat_map(|rules| &rules.value.0) {
+        let offset = source_map.add(inputs.sources, text);
+        let read = read_rules(&text.value);
+        for error in read.errors {
+            has_syntax_errors = true;
+            let word = text.value.get(error.span.range()).unwrap_or_default();
+            let title = format!("a rule of `{}` cannot be read: {}", user.value, error.kind);
+            let diagnostic = Diagnostic::new(
+                builtin::INVALID_ACL,
+                source_map.spec_span(error.span.shifted(offset)),
+                title,
+            );
+            diagnostics.push(add_syntax_help(diagnostic, error.kind, word, inputs.target));
+        }
+        parsed_rules.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
+    }
+    parsed_rules.retain(|rule| {
+        let literal = matches!(rule.rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
+        if literal {
+            let noun = format!("a password of `{}`", user.value);
+            diagnostics
+                .push(literal_secret_error(Spanned::new(noun.as_str(), source_map.spec_span(rule.span))));
+        }
+        !literal
+    });
+    let mut rejected = rejected_rules(inputs, &parsed_rules);
+    // Modules have their own categories, and commands with a dot in their names.
+    let has_modules = inputs.target.build.modules != Modules::NONE;
+    let may_be_from_module =
+        |rejection: &validate::RejectedRule| match rejection.problem.unknown_kind_and_name() {
+            Some(("command", name)) => name.contains('.'),
+            unknown => unknown.is_some(),
+        };
+    let is_from_service = |rejection: &validate::RejectedRule| {
+        let name = rejection.problem.unknown_kind_and_name().map(|(_, name)| name);
+        inputs.platform.is_managed()
+            && name.is_some_and(|name| {
+                name.contains('.') || MODULE_CATEGORIES.contains(&name.trim_start_matches('@'))
+            })
+    };
+    rejected
+        .retain(|rejection| !(has_modules && may_be_from_module(rejection) || is_from_service(rejection)));
+    rejected.retain(|rejection| {
+        let unverified =
+            rejection.problem.unknown_kind_and_name().filter(|_| inputs.target.is_newer_than_catalog());
+        diagnostics.extend(unverified.map(|(noun, name)| {
+            unverified_name(
+                noun,
+                &Spanned::new(name.to_owned(), source_map.spec_span(rejection.span)),
+                inputs.target,
+            )
+        }));
+        unverified.is_none()
+    });
+    for rejection in &rejected {
+        let title = format!(
+            "{} refuses a rule of `{}`: {}",
+            product_version(inputs.target.engine, inputs.target.versions),
+            user.value,
+            rejection.problem
+        );
+        let mut diagnostic =
+            Diagnostic::new(builtin::INVALID_ACL, source_map.spec_span(rejection.span), title);
+        diagnostic.help.extend(rejection.problem.help(inputs.target).into_iter().map(Into::into));
+        diagnostic.notes.extend(rejection.problem.note().map(str::to_owned));
+        diagnostics.push(diagnostic);
+    }
+    if has_syntax_errors || !rejected.is_empty() {
+        // Partial permissions must not be rendered; the diagnostics prevent that anyway.
+        parsed_rules.retain(|rule| {
+            !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
+        });
+    }
+    parsed_rules.into_iter().map(|rule| Spanned::new(rule.rule, source_map.spec_span(rule.span))).collect()
+}
+
+/// The rules that the oldest or newest target version rejects.
+fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
+    let (target, all_channels_by_default) = (inputs.target, allows_all_channels_by_default(inputs));
+    let first = validate::validate_rules(rules, target, target.versions.first, all_channels_by_default);
+    if first.is_empty() {
+        validate::validate_rules(rules, target, target.versions.last, all_channels_by_default)
+    } else {
+        first
+    }
+}
+
+fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
+    let inner = rule.selector_rule_spans.into_iter().map(|span| span.shifted(offset)).collect();
+    SpannedRule { rule: rule.rule, span: rule.span.shifted(offset), selector_rule_spans: inner }
+}
+
+/// Maps offsets in a user's concatenated rule strings back to spans in the spec.
+#[derive(Default)]
+struct RuleSourceMap {
+    /// For each string: its offset and length in the joined text, the offset of its content in the literal, and the
+    /// literal's span.
+    strings: Vec<(u32, u32, Option<u32>, Span)>,
+    length: u32,
+}
+
+impl RuleSourceMap {
+    /// Adds a string and returns its offset in the joined text.
+    fn add(&mut self, sources: &Sources, text: &Spanned<String>) -> u32 {
+        let (offset, length) = (self.length, u32::try_from(text.value.len()).unwrap_or(u32::MAX));
+        self.strings.push((offset, length, content_offset(sources.slice(text.span), &text.value), text.span));
+        self.length = offset.saturating_add(length).saturating_add(1);
+        offset
+    }
+
+    /// The span in the spec: of the word, or of the whole string if it has escapes.
+    fn spec_span(&self, span: text::ByteRange) -> Span {
+        let last = self.strings.iter().rev().find(|(offset, ..)| *offset <= span.start);
+        let Some(&(offset, length, content_offset, literal)) = last else {
+            // Cannot happen, because without a string there is no rule.
+            return Span::default();
+        };
+        let Some(content_offset) = content_offset else { return literal };
+        let to_spec_offset = |position: u32| literal.start + content_offset + (position - offset).min(length);
+        Span {
+            source: literal.source,
+            start: to_spec_offset(span.start),
+            end: to_spec_offset(span.end.max(span.start)),
+        }
+    }
+}
+
+/// The offset of `text` in its quoted string literal. `None` if the literal has escapes, because positions then differ.
+fn content_offset(literal: &str, text: &str) -> Option<u32> {
+    let quotes = ["\"\"\"\r\n", "\"\"\"\n", "'''\r\n", "'''\n", "\"\"\"", "'''", "\"", "'"];
+    let quote = quotes.into_iter().find(|quote| literal.starts_with(quote))?;
+    let close = quote.trim_end();
+    let inner = literal.strip_prefix(quote)?.strip_suffix(close)?;
+    if inner == text { u32::try_from(quote.len()).ok() } else { None }
+}

@@ -1,0 +1,97 @@
+//! Renders the `[artifacts]` of a spec from custom templates: for each node, for each deployment, or once.
+
+use cachewright_model::spec::{ArtifactEngine, ArtifactScope};
+use cachewright_model::{CustomArtifact, Model};
+use minijinja::Value;
+use minijinja::value::Serde;
+
+use super::artifact::InstallPolicy;
+use super::data::{FORMAT_VERSION, FleetData, GroupData, HostData, PerArchitecture, PerDeployment, PerNode};
+use super::renderer::{FileLocation, Renderer};
+
+/// `is_selected` filters deployments by directory, and global artifacts by the first component of their path.
+pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bool) {
+    let model = renderer.model;
+    if model.templates.artifacts.is_empty() {
+        return;
+    }
+    let is_selected_global = |artifact: &CustomArtifact| {
+        artifact.scope == ArtifactScope::Architecture
+            && is_selected(artifact.path.split('/').next().unwrap_or_default())
+    };
+    let needs_all = model.templates.artifacts.iter().any(is_selected_global);
+    let architecture = FleetData::new(model, |dir| needs_all || is_selected(dir));
+    for artifact in &model.templates.artifacts {
+        match artifact.scope {
+            ArtifactScope::Architecture if is_selected_global(artifact) => {
+                emit_for_architecture(renderer, artifact, &architecture);
+            }
+            ArtifactScope::Architecture | ArtifactScope::User => {}
+            ArtifactScope::Node | ArtifactScope::Deployment => {
+                let selected = architecture.groups().filter(|group| is_selected(&group.folder));
+                for group in selected.filter(|group| artifact.applies_to(group.kind, &group.name)) {
+                    if artifact.scope == ArtifactScope::Node {
+                        emit_for_nodes(renderer, artifact, group);
+                    } else {
+                        emit_for_deployment(renderer, artifact, group);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Every deployment and sentinel set, with the kind of its servers.
+pub(super) fn engines_and_names(model: &Model) -> Vec<(ArtifactEngine, &str)> {
+    let redis = model.deployments.iter().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
+    let memcached = model.memcached.iter().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));
+    let sentinels = model.sentinels.iter().map(|set| (ArtifactEngine::Sentinel, set.name.value.as_str()));
+    redis.chain(memcached).chain(sentinels).collect()
+}
+
+fn emit_for_architecture(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, architecture: &FleetData) {
+    let records = |list: &[GroupData]| list.iter().map(|group| group.record.clone()).collect();
+    let data = PerArchitecture {
+        format: FORMAT_VERSION,
+        spec: &renderer.model.name,
+        hosts: renderer.model.hosts.iter().map(HostData::from).collect(),
+        deployments: records(&architecture.deployments),
+        sentinels: records(&architecture.sentinels),
+    };
+    renderer.record_custom_path(artifact.path.value.clone(), artifact.path.span);
+    renderer.try_add_global(
+        &artifact.path,
+        artifact.mode,
+        renderer.custom_templates.render(&artifact.template, &Value::from(Serde(data))),
+    );
+}
+
+fn emit_for_deployment(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, group: &GroupData) {
+    let data = PerDeployment {
+        format: FORMAT_VERSION,
+        spec: &renderer.model.name,
+        deployment: group.record.clone(),
+    };
+    let location = FileLocation { dir: &group.folder, node: None, file: &artifact.path };
+    add(renderer, artifact, location, &Value::from(Serde(data)));
+}
+
+fn emit_for_nodes(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, group: &GroupData) {
+    for (id, node) in &group.nodes {
+        let spec = &renderer.model.name;
+        let (node, deployment) = (node.clone(), group.record.clone());
+        let data = PerNode { format: FORMAT_VERSION, spec, node, deployment };
+        let location = FileLocation { dir: &group.folder, node: Some(id), file: &artifact.path };
+        add(renderer, artifact, location, &Value::from(Serde(data)));
+    }
+}
+
+fn add(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, location: FileLocation<'_>, data: &Value) {
+    renderer.record_custom_path(renderer.path(location), artifact.path.span);
+    match renderer.custom_templates.render(&artifact.template, data) {
+        Ok(text) => {
+            renderer.add(location, InstallPolicy::Replace, artifact.mode, text.into_bytes(), Vec::new());
+        }
+        Err(error) => renderer.add_error(location, error),
+    }
+}

@@ -1,0 +1,63 @@
+//! Renders the built-in Python client and the `per = "user"` artifacts for each user with keyspaces.
+
+use std::path::Path;
+
+use cachewright_model::spec::ArtifactScope;
+use cachewright_model::{Model, identifier};
+use minijinja::Value;
+use minijinja::value::Serde;
+
+use super::artifact::WORLD_READABLE_MODE;
+use super::data::PerUser;
+use super::renderer::Renderer;
+use super::{Artifact, RenderError, RenderOptions};
+
+/// Has a package for each user with keyspaces.
+pub const PYTHON_DIR: &str = "clients/python";
+
+macro_rules! modules {
+    ($($name:literal)*) => {
+        &[$(($name, include_str!(concat!("../../../templates/clients/python/_runtime/", $name, ".py")))),*]
+    };
+}
+
+/// The name and text of the modules that are the same in every Python client.
+const RUNTIME: &[(&str, &str)] = modules!(
+    "__init__" "changes" "codec" "deployment" "differences" "drivers" "endpoint" "entries" "functions" "hashes"
+    "housekeeper" "keys" "keyspaces" "loader" "local" "queue" "tags" "updates"
+);
+
+pub(super) fn emit(renderer: &mut Renderer<'_>) {
+    let model = renderer.model;
+    for data in PerUser::all(model, None) {
+        emit_python(renderer, &data);
+        for artifact in
+            model.templates.artifacts.iter().filter(|artifact| artifact.scope == ArtifactScope::User)
+        {
+            let path = format!("clients/{}/{}", data.user, artifact.path.value);
+            renderer.record_custom_path(path.clone(), artifact.path.span);
+            renderer.try_add_global(
+                &path,
+                artifact.mode,
+                renderer.custom_templates.render(&artifact.template, &Value::from(Serde(&data))),
+            );
+        }
+    }
+}
+
+fn emit_python(renderer: &mut Renderer<'_>, data: &PerUser) {
+    let package = format!("{PYTHON_DIR}/{}", identifier(&data.user));
+    let declarations = renderer.templates.render("clients/python/__init__.py.j2", data);
+    renderer.try_add_global(&format!("{package}/__init__.py"), WORLD_READABLE_MODE, declarations);
+    for (name, text) in RUNTIME {
+        let text = format!("# Rendered by cachewright. Do not edit.\n{text}");
+        renderer.add_global(&format!("{package}/_runtime/{name}.py"), WORLD_READABLE_MODE, text);
+    }
+}
+
+/// Only the Python clients, for the servers of `up`. They read all their passwords from files in `secrets_dir`.
+pub fn local_clients(model: &Model, secrets_dir: &Path) -> Result<Vec<Artifact>, Vec<RenderError>> {
+    let mut renderer = Renderer::new(model, &RenderOptions::default())?;
+    PerUser::all(model, Some(secrets_dir)).for_each(|data| emit_python(&mut renderer, &data));
+    renderer.finish()
+}

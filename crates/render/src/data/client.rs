@@ -1,0 +1,269 @@
+//! The template data for clients.
+
+use std::path::Path;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::spec::{KeyPart, KeyTemplate, SecretRef};
+use cachewright_model::{AnyNode, Application, Grant, Model, Setting, Topology, identifier};
+
+use super::{FORMAT_VERSION, record};
+use crate::bytes::sha256_hex;
+
+record! {
+    /// The variables of a template with `per = "user"`.
+    pub(crate) struct PerUser {
+        /// The version of these records: 1.
+        pub(crate) format: u32,
+        /// The spec's name.
+        pub(crate) spec: String,
+        /// The user's name.
+        pub(crate) user: String,
+        /// One for each deployment in which it has keyspaces.
+        pub(crate) connections: Vec<ConnectionData>,
+    }
+}
+
+record! {
+    /// A user's connection to a deployment, and its keyspaces there.
+    pub(crate) struct ConnectionData {
+        /// The deployment's name.
+        pub(crate) deployment: String,
+        /// `standalone`, `replicated`, `sentinel` or `cluster`.
+        pub(crate) topology: &'static str,
+        /// Its servers, the initial primary first.
+        pub(crate) servers: EndpointData,
+        /// The sentinels that know its primary.
+        pub(crate) sentinels: Option<EndpointData>,
+        /// Its name in Sentinel.
+        pub(crate) master_name: Option<String>,
+        /// How many connections a process may open to a server.
+        pub(crate) pool_size: i64,
+        /// The user's keyspaces.
+        pub(crate) keyspaces: Vec<KeyspaceData>,
+        /// Their tags.
+        pub(crate) tags: Vec<TagData>,
+    }
+}
+
+record! {
+    /// Servers that share credentials.
+    pub(crate) struct EndpointData {
+        /// Where they listen.
+        pub(crate) addresses: Vec<AddressData>,
+        /// Where the password is found: `env:NAME` or `file:PATH`.
+        pub(crate) password: Option<String>,
+        /// Whether they use TLS.
+        pub(crate) tls: bool,
+        /// The certificate authorities, as a path on the servers.
+        pub(crate) ca_cert_file: Option<String>,
+        /// The name in their certificates, if that is not their address.
+        pub(crate) server_name: Option<String>,
+    }
+}
+
+record! {
+    /// Where a server listens.
+    pub(crate) struct AddressData {
+        /// An IP address or a host name.
+        pub(crate) host: String,
+        /// The TLS port if there is one, otherwise the plaintext port.
+        pub(crate) port: u16,
+    }
+}
+
+record! {
+    /// A keyspace of a user.
+    pub(crate) struct KeyspaceData {
+        /// Its name as an identifier: `user_profile`.
+        pub(crate) name: String,
+        /// The parts of its keys.
+        pub(crate) key: Vec<KeyPartData>,
+        /// Its `type`.
+        pub(crate) kind: &'static str,
+        /// Its `strategy`.
+        pub(crate) strategy: &'static str,
+        /// Whether the user may write it.
+        pub(crate) writes: bool,
+        /// Its `ttl` in seconds.
+        pub(crate) ttl: Option<u64>,
+        /// The names of its tags, in the order of the versions in an entry.
+        pub(crate) tags: Vec<String>,
+        /// The names of the tags that come from its values.
+        pub(crate) value_tags: Vec<String>,
+        /// Its `encoding`.
+        pub(crate) encoding: &'static str,
+        /// The first four characters of each entry. They change with `encoding` and `value-tags`.
+        pub(crate) layout: String,
+        /// Whether the client may change single fields of its hashes.
+        pub(crate) partial_updates: bool,
+        /// Its `local-cache`.
+        pub(crate) local_cache: Option<LocalCacheData>,
+        /// The key of the queue, for write-behind.
+        pub(crate) queue: Option<String>,
+        /// Its `wait-for-replica`.
+        pub(crate) waits: bool,
+    }
+}
+
+record! {
+    /// A cache in the memory of each process.
+    pub(crate) struct LocalCacheData {
+        /// How many values it keeps at most.
+        pub(crate) entries: i64,
+        /// How long it keeps each, in seconds.
+        pub(crate) staleness: u64,
+    }
+}
+
+record! {
+    /// A group of entries that are invalidated together.
+    pub(crate) struct TagData {
+        /// Its name as an identifier.
+        pub(crate) name: String,
+        /// The parts of the keys that hold its versions.
+        pub(crate) key: Vec<KeyPartData>,
+        /// The longest `ttl` of its keyspaces, in seconds.
+        pub(crate) ttl: Option<u64>,
+        /// The key to delete before each of its versions, if a keyspace takes it from its values.
+        pub(crate) family: Option<String>,
+        /// Whether the user may invalidate it.
+        pub(crate) writes: bool,
+        /// Whether invalidations wait for a replica.
+        pub(crate) waits: bool,
+    }
+}
+
+record! {
+    /// A part of a key.
+    pub(crate) struct KeyPartData {
+        /// `text`, or the type of a parameter: `int`, `str` or `uuid`.
+        pub(crate) kind: &'static str,
+        /// The fixed text, or the name of the parameter.
+        pub(crate) text: String,
+    }
+}
+
+impl PerUser {
+    /// The data of each user with keyspaces. With `secrets_dir`, files in it replace environment variables.
+    pub(crate) fn all(model: &Model, secrets_dir: Option<&Path>) -> impl Iterator<Item = PerUser> {
+        model.applications().into_iter().map(move |(user, applications)| PerUser {
+            format: FORMAT_VERSION,
+            spec: model.name.clone(),
+            user: user.to_owned(),
+            connections: applications
+                .iter()
+                .map(|application| connection(model, application, secrets_dir))
+                .collect(),
+        })
+    }
+}
+
+fn connection(
+    model: &Model,
+    Application { deployment, user, spec, grants }: &Application<'_>,
+    secrets_dir: Option<&Path>,
+) -> ConnectionData {
+    let locate = |secret: &SecretRef| match (secret, secrets_dir) {
+        (SecretRef::Env(name), Some(dir)) => SecretRef::File(dir.join(name).display().to_string()),
+        _ => secret.clone(),
+    };
+    let monitor =
+        if let Topology::Sentinel { monitor, .. } = &deployment.topology { Some(monitor) } else { None };
+    let set = monitor
+        .and_then(|monitor| model.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value));
+    let sentinels = set.map(|set| {
+        let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::Sentinel(set, node)).collect();
+        endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret).map(locate))
+    });
+    let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
+    nodes.rotate_left(deployment.topology.primary_and_shard(0).0);
+    // The spec may only know the hash of the password.
+    let fallback = SecretRef::Env("CACHE_PASSWORD".to_owned());
+    let mut tags: Vec<TagData> =
+        grants.iter().flat_map(|grant| &grant.keyspace.tags).map(|used| tag(model, used, grants)).collect();
+    tags.sort_by(|a, b| a.name.cmp(&b.name));
+    tags.dedup_by(|a, b| a.name == b.name);
+    ConnectionData {
+        deployment: deployment.name.value.clone(),
+        topology: deployment.topology.name(),
+        servers: endpoint(
+            model,
+            &nodes,
+            user.plain_password().or(user.passwords.first().and(Some(&fallback))).map(locate),
+        ),
+        sentinels,
+        master_name: monitor.map(|monitor| monitor.master_name.clone()),
+        pool_size: spec.effective_pool_size(),
+        keyspaces: grants.iter().map(keyspace).collect(),
+        tags,
+    }
+}
+
+fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<SecretRef>) -> EndpointData {
+    let tls = nodes.first().and_then(AnyNode::tls);
+    let is_managed = nodes.iter().any(|node| node.platform().is_managed());
+    let text = |text: &Spanned<String>| text.value.clone();
+    let address = |node: &AnyNode<'_>| AddressData {
+        host: text(&model.host(node.host()).address),
+        port: node.client_port(),
+    };
+    EndpointData {
+        // A managed service has one address. Without an `endpoint`, it is a placeholder that never resolves.
+        addresses: nodes.iter().take(if is_managed { 1 } else { nodes.len() }).map(address).collect(),
+        password: password.map(|secret| secret.to_string()),
+        tls: tls.is_some(),
+        ca_cert_file: tls.and_then(|tls| tls.ca_cert_file.as_ref()).map(text),
+        server_name: tls.and_then(|tls| tls.server_name.as_ref()).map(text),
+    }
+}
+
+fn keyspace(Grant { keyspace, can_write: writes, .. }: &Grant<'_>) -> KeyspaceData {
+    KeyspaceData {
+        name: identifier(&keyspace.name),
+        key: parts(&keyspace.key).collect(),
+        kind: keyspace.data_type.name(),
+        strategy: keyspace.strategy.name(),
+        writes: *writes,
+        ttl: keyspace.spec.ttl.map(|ttl| ttl.value.0),
+        tags: keyspace.key_tags().map(|tag| tag.name.clone()).collect(),
+        value_tags: keyspace.value_tags().map(|tag| tag.name.clone()).collect(),
+        encoding: keyspace.encoding().name(),
+        layout: layout(keyspace),
+        partial_updates: keyspace.has_partial_updates(),
+        local_cache: keyspace.spec.local_cache.as_ref().and_then(|local| {
+            Some(LocalCacheData { entries: local.entries?.value, staleness: local.staleness?.0 })
+        }),
+        queue: keyspace.queue_key(),
+        waits: keyspace.waits_for_replica(),
+    }
+}
+
+/// A fingerprint of what a reader must agree on with the writer, and cannot tell from the versions.
+fn layout(keyspace: &cachewright_model::Keyspace) -> String {
+    let mut parts: Vec<String> = keyspace.value_tags().map(|tag| tag.key.to_string()).collect();
+    parts.push(keyspace.encoding().name().to_owned());
+    sha256_hex(parts.join(" ").as_bytes())[..4].to_owned()
+}
+
+fn tag(model: &Model, tag: &cachewright_model::Tag, grants: &[Grant<'_>]) -> TagData {
+    let has_tag =
+        |keyspace: &&cachewright_model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
+    let written =
+        || grants.iter().filter(|grant| grant.can_write).map(|grant| grant.keyspace).filter(has_tag);
+    let ttls = model.keyspaces.iter().filter(has_tag).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
+    TagData {
+        name: tag.name.clone(),
+        key: parts(&tag.key).chain([KeyPartData { kind: "text", text: tag.suffix() }]).collect(),
+        ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
+        family: tag.family_key.clone(),
+        writes: written().next().is_some(),
+        waits: written().any(cachewright_model::Keyspace::waits_for_replica),
+    }
+}
+
+fn parts(key: &KeyTemplate) -> impl Iterator<Item = KeyPartData> {
+    key.0.iter().cloned().map(|part| match part {
+        KeyPart::Text(text) => KeyPartData { kind: "text", text },
+        KeyPart::Parameter { name, kind } => KeyPartData { kind: kind.into(), text: name },
+    })
+}

@@ -1,0 +1,65 @@
+//! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
+
+use cachewright_model::{Deployment, Node, SettingValue};
+
+/// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
+pub(super) const BUS_PORT_OFFSET: u16 = 10_000;
+
+/// The value of a port setting; `None` if it is unset, zero or out of range.
+pub fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {
+    deployment.setting(node, name)?.port()
+}
+
+/// The value of a string setting; `None` if it is unset or empty.
+pub fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
+    first_arg_text(&deployment.setting(node, name)?.value)
+}
+
+/// The first argument of a value, unless it is empty or not UTF-8.
+pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
+    let SettingValue::Value(value) = value else { return None };
+    let args = value.to_args();
+    let text = String::from_utf8(args.first()?.clone()).ok()?;
+    (!text.is_empty()).then_some(text)
+}
+
+/// On a node with a plaintext and a TLS port, the one that replication does not use.
+pub(super) fn non_replication_port(deployment: &Deployment, node: &Node) -> Option<u16> {
+    let replication_port = deployment.replication_port(node);
+    let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
+    ports.into_iter().flatten().find(|port| *port != replication_port)
+}
+
+/// The arguments of `CLUSTER MEET` for a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MeetAddress {
+    /// The announced address; `None` if it is the host's address.
+    pub address: Option<String>,
+    pub port: u16,
+    /// `None` if it is the default, [`BUS_PORT_OFFSET`] above the port.
+    pub bus_port: Option<u16>,
+}
+
+impl MeetAddress {
+    pub(super) fn bus(&self) -> u16 {
+        self.bus_port.unwrap_or(self.port.saturating_add(BUS_PORT_OFFSET))
+    }
+}
+
+/// The address at which other cluster nodes reach `node`. The `cluster-announce-*` settings take precedence. If the bus
+/// uses TLS, its default port is based on the TLS port (`clusterInit` in cluster.c).
+pub fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
+    let setting = |name| port_setting(deployment, node, name);
+    let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
+    let listening = tls.then(|| setting("tls-port")).flatten().unwrap_or(node.port);
+    let announced = setting(if tls { "cluster-announce-tls-port" } else { "cluster-announce-port" });
+    let port = announced.unwrap_or(listening);
+    let bus = setting("cluster-announce-bus-port")
+        .or_else(|| setting("cluster-port"))
+        .or_else(|| listening.checked_add(BUS_PORT_OFFSET));
+    MeetAddress {
+        address: text_setting(deployment, node, "cluster-announce-ip"),
+        port,
+        bus_port: bus.filter(|bus| port.checked_add(BUS_PORT_OFFSET) != Some(*bus)),
+    }
+}

@@ -1,0 +1,69 @@
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::NodeId;
+use cachewright_model::spec::SecretRef;
+use cachewright_servers::text::Unrepresentable;
+
+use super::artifact::SecretLocation;
+
+/// Why a file could not be rendered. It never holds a secret's value.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{artifact}: {kind}")]
+pub struct RenderError {
+    /// The path of the file; `*` means every node, if the error is in something that they share.
+    pub artifact: String,
+    /// The directory of the deployment or set of sentinels.
+    pub deployment: String,
+    /// The node, if the error concerns only one.
+    pub node: Option<NodeId>,
+    pub kind: RenderErrorKind,
+}
+
+impl RenderError {
+    /// The diagnostic, if the error is in a custom template or artifact.
+    pub fn diagnostic(&self) -> Option<&Diagnostic> {
+        match &self.kind {
+            RenderErrorKind::Custom(diagnostic) => Some(diagnostic),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RenderErrorKind {
+    /// The file format cannot represent the value of `what`: a directive, user or option.
+    #[error("`{what}`{}: {cause}", .secret.as_ref().map_or(String::new(), |name| format!(" (the secret {name})")))]
+    Unrepresentable { what: String, secret: Option<SecretRef>, cause: Unrepresentable },
+    #[error("the secret {secret} ends with a carriage return; save its file with Unix line ends")]
+    CarriageReturn { secret: SecretRef },
+    #[error("the secret {secret} is not a SHA-256, which has 64 digits, 0 to 9 and a to f")]
+    InvalidHash { secret: SecretRef },
+    #[error("the secret {secret} for `{location}` is not there, or is empty")]
+    MissingSecret { secret: SecretRef, location: SecretLocation },
+    #[error("`{directive}` is a secret, but the spec contains its value")]
+    LiteralSecret { directive: String },
+    #[error("`{}` cannot be the name of a file or folder", .name.escape_debug())]
+    UnsafeName { name: String },
+    #[error("`{first}` and `{second}` would get the same name here; rename one")]
+    NameConflict { first: String, second: String },
+    #[error("two files have this path")]
+    DuplicatePath,
+    #[error("`{file}` would be a file and a folder; rename the host or deployment")]
+    ParentIsFile { file: String },
+    #[error(
+        "`{name}` is a host and a deployment, which cannot share a folder; rename one, or use `--layout deployment`"
+    )]
+    HostDirConflict { name: String },
+    /// An error in a custom template or artifact.
+    #[error("{}", .0.title)]
+    Custom(Box<Diagnostic>),
+    /// An error in a built-in template, which is a bug.
+    #[error("the template fails: {message}")]
+    Template { message: String },
+}
+
+impl RenderErrorKind {
+    /// For values that are not secrets.
+    pub(super) fn unrepresentable(what: impl Into<String>, cause: Unrepresentable) -> Self {
+        RenderErrorKind::Unrepresentable { what: what.into(), secret: None, cause }
+    }
+}

@@ -1,0 +1,131 @@
+//! Files for other tools: Prometheus, Grafana, and coding assistants.
+
+use cachewright_model::spec::{McpSpec, SecretRef};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+use serde_json::{Value, json};
+
+use super::renderer::Renderer;
+
+const FILE_MODE: u32 = 0o644;
+/// The server defaults of `maxclients` and `min-replicas-max-lag`.
+const DEFAULT_MAX_CLIENTS: i64 = 10_000;
+const DEFAULT_MAX_LAG_SECONDS: i64 = 10;
+/// The official Redis MCP server, pinned so that its options do not change.
+const REDIS_MCP: &str = "redis-mcp-server==0.5.1";
+
+pub(super) fn emit(renderer: &mut Renderer<'_>) {
+    let model = renderer.model;
+    if let Some(spec) = &model.mcp {
+        renderer.add_global(".mcp.json", FILE_MODE, format!("{:#}\n", mcp_config(model, spec)));
+    }
+    if !model.monitoring {
+        return;
+    }
+    // Sentinels need their own exporter, because an exporter has only one set of credentials.
+    let kind = |node: &AnyNode<'_>| match node {
+        AnyNode::Server(..) => "redis",
+        AnyNode::Sentinel(..) => "sentinel",
+        AnyNode::Memcached(..) => "memcached",
+    };
+    for exporter in ["redis", "sentinel", "memcached"] {
+        let nodes = AnyNode::all(model)
+            .filter(|node| kind(node) == exporter && model.host(node.host()).has_address());
+        let targets: Value = nodes.map(|node| scrape_target(model, &node)).collect();
+        renderer.add_global(
+            &format!("monitoring/{exporter}-targets.json"),
+            FILE_MODE,
+            format!("{targets:#}\n"),
+        );
+    }
+    let data = json!({
+        "spec": model.name,
+        "deployments": model.deployments.iter().map(|deployment| alert_parameters(model, deployment)).collect::<Value>(),
+        "memcached": !model.memcached.is_empty(),
+    });
+    for file in ["rules.yml", "dashboard.json"] {
+        let path = format!("monitoring/{file}");
+        renderer.try_add_global(
+            &path,
+            FILE_MODE,
+            renderer.templates.render(&format!("integrations/{file}.j2"), &data),
+        );
+    }
+}
+
+/// A node's entry for Prometheus's `file_sd_configs`. The alerting rules and the dashboard rely on its labels.
+fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
+    let scheme = match node {
+        AnyNode::Memcached(..) => "",
+        _ if node.tls().is_some() => "rediss://",
+        _ => "redis://",
+    };
+    let host = &model.host(node.host()).address.value;
+    let host = if host.contains(':') { &format!("[{host}]") } else { host };
+    json!({
+        "targets": [format!("{scheme}{host}:{}", node.client_port())],
+        "labels": { "spec": model.name, "deployment": node.group_dir(), "node": node.id().0 },
+    })
+}
+
+/// What the alerts of a deployment depend on.
+fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
+    let nodes = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
+    let has_policy = |prefix| {
+        nodes()
+            .any(|node| node.enum_value("maxmemory-policy").is_some_and(|policy| policy.starts_with(prefix)))
+    };
+    let min_positive = |name| {
+        nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
+    };
+    let replicas = (0..deployment.nodes.len())
+        .filter(|index| deployment.topology.primary_and_shard(*index).0 != *index)
+        .count();
+    let sentinels = model.sentinels.iter().find_map(|set| {
+        let (.., monitor) =
+            model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
+        let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
+        Some(json!({ "folder": super::sentinel_conf::dir_name(set), "needed": needed }))
+    });
+    json!({
+        "name": deployment.name.value,
+        "never_evicts": has_policy("noeviction"),
+        "evicts_only_expiring": has_policy("volatile"),
+        "persists": nodes().any(|node| node.persists() == Some(true)),
+        "cluster": matches!(deployment.topology, Topology::Cluster { .. }),
+        "max_clients": min_positive("maxclients").unwrap_or(DEFAULT_MAX_CLIENTS),
+        "max_lag": min_positive("min-replicas-max-lag").unwrap_or(DEFAULT_MAX_LAG_SECONDS),
+        "replicas": replicas,
+        "sentinels": sentinels,
+    })
+}
+
+fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
+    let dir = spec.folder.as_ref().map_or(".", |dir| &dir.value);
+    let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", dir] } });
+    for deployment in &model.deployments {
+        let user = spec.user.as_ref().and_then(|name| deployment.user(name));
+        let (Some(user), Some(node)) = (user, deployment.nodes.first()) else { continue };
+        let node = AnyNode::Server(deployment, node);
+        let (host, port) = (&model.host(node.host()).address.value, node.client_port().to_string());
+        let mut args = vec![
+            "--from",
+            REDIS_MCP,
+            "redis-mcp-server",
+            "--host",
+            host,
+            "--port",
+            &port,
+            "--username",
+            &user.name,
+        ];
+        args.extend(matches!(deployment.topology, Topology::Cluster { .. }).then_some("--cluster-mode"));
+        if let Some(tls) = node.tls() {
+            args.push("--ssl");
+            args.extend(tls.ca_cert_file.iter().flat_map(|file| ["--ssl-ca-certs", file.as_str()]));
+        }
+        let Some(SecretRef::Env(variable)) = user.plain_password() else { continue };
+        servers[format!("redis-{}", deployment.name.value)] =
+            json!({ "command": "uvx", "args": args, "env": { "REDIS_PWD": format!("${{{variable}}}") } });
+    }
+    json!({ "mcpServers": servers })
+}

@@ -1,0 +1,136 @@
+//! Where a node's files are on its host, and what the host must provide. Units, `start.sh --check` and `apply` all
+//! take this from here.
+
+use std::collections::BTreeSet;
+
+use cachewright_model::{AnyNode, EffectiveConfig, Model, Service, Setting, readable_config};
+use cachewright_servers::catalog::memcached;
+
+use super::bytes::sha256_hex;
+use super::server_conf::conf_file_name;
+use super::unit::{number_setting, unit_dirs, unit_name};
+use super::unit_dirs::normalize;
+use super::{memcached_unit, sentinel_conf};
+
+/// The settings that name a file which must exist at start.
+const FILE_SETTINGS: [&str; 11] = [
+    "auth-file",
+    "include",
+    "ssl_ca_cert",
+    "ssl_chain_cert",
+    "ssl_key",
+    "tls-ca-cert-file",
+    "tls-cert-file",
+    "tls-client-cert-file",
+    "tls-client-key-file",
+    "tls-dh-params-file",
+    "tls-key-file",
+];
+const STAMP_DIGITS: usize = 16;
+
+/// All paths are absolute.
+#[derive(Debug, Clone)]
+pub struct NodeLayout {
+    /// The file name of its unit.
+    pub unit: String,
+    /// The directory of its rendered files.
+    pub install_dir: String,
+    /// `None` for memcached.
+    pub data_dir: Option<String>,
+    /// The name of the rendered configuration, and of the working file.
+    pub conf_file: &'static str,
+    /// The directories that it writes to, and that systemd does not create.
+    pub required_dirs: Vec<String>,
+    pub required_files: BTreeSet<String>,
+}
+
+impl NodeLayout {
+    pub fn new(model: &Model, node: &AnyNode<'_>) -> Self {
+        let (engine, config) = (node.target().engine, node.config());
+        let (kind, conf_file) = match node {
+            AnyNode::Server(..) => (engine.to_string(), conf_file_name(engine)),
+            AnyNode::Sentinel(..) => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
+            AnyNode::Memcached(..) => (engine.to_string(), "memcached.argv"),
+        };
+        let dirs = match node {
+            AnyNode::Memcached(deployment, node) => memcached_unit::unit_dirs(deployment, node),
+            _ => unit_dirs(model, node),
+        };
+        let path = |name| match config {
+            Some(config) => config.text(name),
+            None => node.node().overrides.get(name)?.first_arg(),
+        };
+        let files = FILE_SETTINGS.into_iter().filter_map(path);
+        NodeLayout {
+            unit: unit_name(&kind, node.group_name(), node.node().port),
+            install_dir: format!("{}/{}", node.service().install_dir, node.id()),
+            // systemd starts services in `/`.
+            data_dir: config.map(|config| normalize("/", config.text("dir").unwrap_or("/"))),
+            conf_file,
+            required_dirs: dirs.map(|dirs| dirs.required).unwrap_or_default(),
+            required_files: files
+                .filter(|path| path.starts_with('/') && !path.contains('*'))
+                .map(str::to_owned)
+                .collect(),
+        }
+    }
+
+    pub fn working_file(&self) -> Option<String> {
+        self.data_dir.as_ref().map(|dir| format!("{dir}/{}", self.conf_file))
+    }
+}
+
+/// A hash of what only a restart puts into effect, and what the running server does not report. Its unit records this
+/// at each start, so a node needs a restart if the recorded stamp differs.
+pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
+    let Service { user, group, binary, .. } = node.service();
+    let mut lines = vec![format!("{user} {group:?} {binary}")];
+    let line = |setting: &Setting| format!("{} {}", setting.name, setting.value);
+    match *node {
+        AnyNode::Server(deployment, node) => {
+            let rows = readable_config(deployment, node, deployment.target.versions.last);
+            let reported: BTreeSet<&str> = rows.filter_map(|row| Some(row.setting?.name.as_str())).collect();
+            let settings = deployment.settings(node);
+            lines.extend(settings.filter(|setting| !reported.contains(setting.name.as_str())).map(line));
+        }
+        AnyNode::Sentinel(set, node) => {
+            lines.extend(set.settings(node).chain(set.global_directives_for(node)).map(line));
+            let login = set.auth.iter().map(|login| (login.user.as_deref(), &login.password.value));
+            lines.extend(login.map(|(user, password)| format!("{user:?} {password}")));
+            for (_, _, monitor) in model.monitored_deployments(set) {
+                lines.push(format!("{} {}", monitor.master_name, monitor.quorum.value));
+                lines.extend(monitor.settings.list().map(line));
+            }
+        }
+        AnyNode::Memcached(deployment, node) => {
+            // With these, `stats settings` may be unavailable.
+            let has_stats = ["auth-file", "enable-sasl", "napi-ids", "protocol"]
+                .iter()
+                .all(|name| node.overrides.get(name).is_none());
+            let is_live = |setting: &&Setting| {
+                let facts = memcached::option(&setting.name)
+                    .and_then(|option| option.at(deployment.target.versions.last));
+                has_stats && facts.is_some_and(|facts| facts.stat.is_some() && facts.runtime.is_some())
+            };
+            lines.extend(node.overrides.list().filter(|setting| !is_live(setting)).map(line));
+        }
+    }
+    sha256_hex(lines.join("\n").as_bytes())[..STAMP_DIGITS].to_owned()
+}
+
+/// The open files that a server needs for `maxclients`.
+pub fn client_files(node: &AnyNode<'_>) -> u64 {
+    let clients = node.config().and_then(|config| number_setting(&config, "maxclients")).unwrap_or_default();
+    (clients + Service::RESERVED_FDS).max(Service::MIN_OPEN_FILES)
+}
+
+/// Under systemd, these are sockets, which cannot be opened by name.
+pub(super) fn logs_to_standard_stream(config: &EffectiveConfig<'_>) -> bool {
+    matches!(config.text("logfile"), Some("/dev/stdout" | "/dev/stderr" | "/proc/self/fd/1" | "/dev/fd/1"))
+}
+
+/// The value of `X-Cachewright=` in a unit, by which `apply` recognizes it after the node has left the spec.
+pub(super) fn unit_label(model: &Model, node: &AnyNode<'_>) -> String {
+    let ports: Vec<String> = node.ports().iter().map(u16::to_string).collect();
+    format!("{} {} {} {}", model.name, node.group_dir(), node.id(), ports.join(" "))
+}

@@ -1,0 +1,220 @@
+//! Collects the files and errors of one rendering.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::Platform;
+use cachewright_model::{HostId, Model, NodeId, SentinelSet};
+
+use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot, WORLD_READABLE_MODE};
+use super::bytes::Bytes;
+use super::error::{RenderError, RenderErrorKind};
+use super::secret::SecretResolver;
+use super::templates::{BuiltInTemplates, CustomRenderer};
+use super::{Layout, RenderOptions, conflicts};
+
+/// Collects the output while the files of a model are rendered.
+pub(super) struct Renderer<'a> {
+    pub(super) model: &'a Model,
+    pub(super) templates: BuiltInTemplates,
+    pub(super) custom_templates: CustomRenderer<'a>,
+    pub(super) secret_resolver: SecretResolver<'a>,
+    secrets: SecretResolver<'a>,
+    /// That of the deployment that is being rendered.
+    platform: Platform,
+    files: Vec<Artifact>,
+    hosts: Option<NodeHosts<'a>>,
+    errors: Vec<RenderError>,
+    /// The paths of declared artifacts, and where each is declared.
+    custom_paths: Vec<(String, Span)>,
+}
+
+/// The host of each node, by deployment directory and node. Only used for the host layout.
+#[derive(Debug)]
+struct NodeHosts<'a>(BTreeMap<(String, &'a NodeId), &'a str>);
+
+/// The parts of a file's output path.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FileLocation<'a> {
+    /// The directory of the deployment or sentinel set.
+    pub(super) dir: &'a str,
+    /// The node, for files of one node.
+    pub(super) node: Option<&'a NodeId>,
+    pub(super) file: &'a str,
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn new(model: &'a Model, options: &RenderOptions<'a>) -> Result<Self, Vec<RenderError>> {
+        let failed = |kind| {
+            vec![RenderError { artifact: "*".to_owned(), deployment: String::new(), node: None, kind }]
+        };
+        Ok(Renderer {
+            model,
+            templates: BuiltInTemplates::new().map_err(failed)?,
+            custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
+            secret_resolver: SecretResolver(options.secrets),
+            secrets: SecretResolver(options.secrets),
+            platform: Platform::Hosts,
+            files: Vec::new(),
+            hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
+            custom_paths: Vec::new(),
+            errors: Vec::new(),
+        })
+    }
+
+    /// Sets the platform of the following files. Only those for hosts may contain secrets.
+    pub(super) fn set_platform(&mut self, platform: Platform) {
+        self.platform = platform;
+        self.secret_resolver = if platform == Platform::Hosts { self.secrets } else { SecretResolver(None) };
+    }
+
+    pub(super) fn files(&self) -> &[Artifact] {
+        &self.files
+    }
+
+    /// The path of a file below the output directory.
+    pub(super) fn path(&self, location: FileLocation<'_>) -> String {
+        let (dir, file) = (location.dir, location.file);
+        match (self.host(location), location.node) {
+            (Some(host), Some(node)) => [host, dir, &node.0, file].join("/"),
+            (None, Some(node)) => [dir, &node.0, file].join("/"),
+            (_, None) => [dir, file].join("/"),
+        }
+    }
+
+    /// `None` unless the host layout is used.
+    fn host(&self, location: FileLocation<'_>) -> Option<&'a str> {
+        self.hosts.as_ref()?.get(location.dir, location.node?)
+    }
+
+    /// Adds a file. If it contains a secret, it gets mode 0600 instead of `mode`.
+    pub(super) fn add(
+        &mut self,
+        location: FileLocation<'_>,
+        install: InstallPolicy,
+        mode: u32,
+        bytes: impl Into<Bytes>,
+        secrets: Vec<SecretSlot>,
+    ) {
+        let names = [Some(location.dir), location.node.map(|node| node.0.as_str()), self.host(location)];
+        for name in names.into_iter().flatten() {
+            if !is_safe_name(name) {
+                return self.add_error(location, RenderErrorKind::UnsafeName { name: name.to_owned() });
+            }
+        }
+        let mode = match secrets.iter().any(|slot| slot.filled) {
+            true => PRIVATE_MODE,
+            // The user of a container is in none of the host's groups.
+            false if self.platform.has_containers() => WORLD_READABLE_MODE,
+            false => mode,
+        };
+        self.files.push(Artifact {
+            path: self.path(location),
+            bytes: bytes.into(),
+            install,
+            mode,
+            deployment: location.dir.to_owned(),
+            node: location.node.cloned(),
+            secrets,
+        });
+    }
+
+    /// Adds a file that belongs to no deployment.
+    pub(super) fn add_global(&mut self, path: &str, mode: u32, bytes: impl Into<Bytes>) {
+        self.files.push(Artifact {
+            path: path.to_owned(),
+            bytes: bytes.into(),
+            install: InstallPolicy::Replace,
+            mode,
+            deployment: String::new(),
+            node: None,
+            secrets: Vec::new(),
+        });
+    }
+
+    /// Like [`Self::add_global`], but for the result of a template.
+    pub(super) fn try_add_global(
+        &mut self,
+        path: &str,
+        mode: u32,
+        rendered: Result<String, RenderErrorKind>,
+    ) {
+        match rendered {
+            Ok(text) => self.add_global(path, mode, text),
+            Err(kind) => self.add_global_error(path, kind),
+        }
+    }
+
+    pub(super) fn add_global_error(&mut self, path: &str, kind: RenderErrorKind) {
+        let (artifact, deployment) = (path.to_owned(), String::new());
+        self.errors.push(RenderError { artifact, deployment, node: None, kind });
+    }
+
+    /// Records where the spec declares a path, for reporting conflicts.
+    pub(super) fn record_custom_path(&mut self, path: String, span: Span) {
+        self.custom_paths.push((path, span));
+    }
+
+    pub(super) fn add_error(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
+        self.errors.push(RenderError {
+            artifact: self.path(location),
+            deployment: location.dir.to_owned(),
+            node: location.node.cloned(),
+            kind,
+        });
+    }
+
+    /// Adds an error in a file that every node of a deployment has, once.
+    pub(super) fn add_error_for_all_nodes(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
+        self.errors.push(RenderError {
+            artifact: match self.hosts {
+                Some(_) => format!("*/{}/*/{}", location.dir, location.file),
+                None => format!("{}/*/{}", location.dir, location.file),
+            },
+            deployment: location.dir.to_owned(),
+            node: None,
+            kind,
+        });
+    }
+
+    /// Returns the files sorted by path, or all errors.
+    pub(super) fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
+        self.files.sort_by(|a, b| a.path.cmp(&b.path));
+        let host_dirs = self.hosts.iter().flat_map(|hosts| hosts.0.values().copied()).collect();
+        self.errors.extend(conflicts::find(&self.files, &self.custom_paths, &host_dirs));
+        if self.errors.is_empty() { Ok(self.files) } else { Err(self.errors) }
+    }
+}
+
+impl<'a> NodeHosts<'a> {
+    fn new(model: &'a Model) -> Self {
+        let mut hosts = BTreeMap::new();
+        let mut insert = |dir: &str, node: &'a NodeId, host: HostId| {
+            if model.host(host).platform == Platform::Hosts {
+                hosts.insert((dir.to_owned(), node), model.host(host).name.value.as_str());
+            }
+        };
+        for deployment in &model.deployments {
+            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
+        }
+        for set in &model.sentinels {
+            let dir = SentinelSet::dir_name(&set.name);
+            set.nodes.iter().for_each(|node| insert(&dir, &node.id, node.host));
+        }
+        for deployment in &model.memcached {
+            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
+        }
+        NodeHosts(hosts)
+    }
+
+    fn get(&self, dir: &str, node: &NodeId) -> Option<&'a str> {
+        self.0.get(&(dir.to_owned(), node)).copied()
+    }
+}
+
+/// Whether a name is a single, visible path component on any file system.
+fn is_safe_name(name: &str) -> bool {
+    !name.is_empty()
+        && !name.starts_with('.')
+        && !name.contains(|c: char| c.is_control() || matches!(c, '/' | '\\' | ':'))
+}

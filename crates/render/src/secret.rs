@@ -1,0 +1,74 @@
+//! Resolves secrets for `render --with-secrets`.
+
+use cachewright_model::spec::{SecretRef, UserPassword};
+use cachewright_model::{Secret, SecretSource};
+
+use super::artifact::{SecretLocation, SecretSlot};
+use super::bytes::sha256_hex;
+use super::error::RenderErrorKind;
+
+/// Looks up secrets during rendering. Without a source, files are rendered without secrets.
+#[derive(Clone, Copy)]
+pub(super) struct SecretResolver<'a>(pub(super) Option<&'a dyn SecretSource>);
+
+impl SecretResolver<'_> {
+    pub(super) fn has_source(self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Returns the value if secrets are rendered, and the slot for the manifest.
+    pub(super) fn resolve(
+        self,
+        reference: &SecretRef,
+        location: SecretLocation,
+    ) -> Result<(Option<Secret>, SecretSlot), RenderErrorKind> {
+        let slot = |filled| SecretSlot { reference: reference.clone(), location: location.clone(), filled };
+        match self.0 {
+            None => Ok((None, slot(false))),
+            // An empty password counts as missing: it would leave a server open to everyone.
+            Some(source) => match source.get(reference).filter(|secret| !secret.0.is_empty()) {
+                // The rest of a CRLF line ending would silently become part of the password.
+                Some(secret) if secret.0.ends_with(b"\r") => {
+                    Err(RenderErrorKind::CarriageReturn { secret: reference.clone() })
+                }
+                Some(secret) => Ok((Some(secret), slot(true))),
+                None => Err(RenderErrorKind::MissingSecret { secret: reference.clone(), location }),
+            },
+        }
+    }
+}
+
+/// The SHA-256 of a user's password. `None` if the secret is declared as `hashed`, but is not a valid hash.
+pub fn password_hash(password: &UserPassword, secret: &Secret) -> Option<String> {
+    if !password.hashed {
+        return Some(sha256_hex(&secret.0));
+    }
+    let is_hex_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let hash = String::from_utf8(secret.0.clone()).ok()?;
+    (hash.len() == 64 && hash.as_bytes().iter().all(is_hex_digit)).then_some(hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct FixedSecret(&'static str);
+
+    impl SecretSource for FixedSecret {
+        fn get(&self, _: &SecretRef) -> Option<Secret> {
+            Some(Secret(self.0.as_bytes().to_vec()))
+        }
+    }
+
+    #[test]
+    fn rejects_empty_secrets_and_trailing_carriage_returns() {
+        let fill = |source: &FixedSecret| {
+            let reference = SecretRef::Env("P".to_owned());
+            SecretResolver(Some(source))
+                .resolve(&reference, SecretLocation::Directive("requirepass".to_owned()))
+        };
+        assert!(matches!(fill(&FixedSecret("")), Err(RenderErrorKind::MissingSecret { .. })));
+        assert!(matches!(fill(&FixedSecret("x\r")), Err(RenderErrorKind::CarriageReturn { .. })));
+        assert!(matches!(fill(&FixedSecret("x")), Ok((Some(_), SecretSlot { filled: true, .. }))));
+    }
+}

@@ -1,0 +1,159 @@
+//! Renders sentinel.conf: server directives, global Sentinel settings, and a section for each monitored deployment.
+
+use cachewright_diagnostic::escape::comment_text;
+use cachewright_model::{Deployment, Monitor, Sentinel, SentinelSet, Topology};
+use serde::Serialize;
+
+use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretSlot};
+use super::error::RenderErrorKind;
+use super::renderer::{FileLocation, Renderer};
+use super::sentinel_lines::SentinelLines;
+use super::server_conf::{RewriteQuoting, WriteOptions, render_block};
+use super::start_script;
+
+pub(super) const FILE_NAME: &str = "sentinel.conf";
+
+/// The context of `sentinel.conf.j2`.
+#[derive(Debug, Clone, Serialize)]
+struct SentinelConf<'a> {
+    spec: &'a str,
+    set: &'a str,
+    node: &'a str,
+    /// The redis.conf directives, in sections, newline-terminated.
+    directives: String,
+    /// The global `sentinel` directives.
+    global: String,
+    /// The monitored deployments, by name.
+    watches: &'a [MonitorSection],
+}
+
+/// The sentinels' configuration for one deployment.
+#[derive(Debug, Clone, Serialize)]
+struct MonitorSection {
+    deployment: String,
+    /// Its lines, newline-terminated.
+    directives: String,
+}
+
+/// The directory of a sentinel set.
+pub(super) fn dir_name(set: &SentinelSet) -> String {
+    SentinelSet::dir_name(&set.name)
+}
+
+/// Adds the configuration file of every sentinel of a set.
+pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
+    let dir = dir_name(set);
+    let all_nodes = FileLocation { dir: &dir, node: None, file: FILE_NAME };
+    let options = WriteOptions {
+        resolver: renderer.secret_resolver,
+        rewrite_quoting: RewriteQuoting::for_target(&set.target),
+    };
+    let (shared, errors) = render_block(&set.shared_settings, options);
+    for error in errors {
+        renderer.add_error_for_all_nodes(all_nodes, error);
+    }
+    let (mut watches, mut monitor_secrets) = (Vec::new(), Vec::new());
+    let mut deployments: Vec<_> = renderer.model.deployments.iter().collect();
+    deployments.sort_by_key(|deployment| &deployment.name.value);
+    for (deployment, primary, monitor) in deployments.into_iter().filter_map(|d| monitored_by(d, set)) {
+        match monitor_section(renderer, set, deployment, primary, monitor) {
+            Ok((section, secrets)) => {
+                watches.push(section);
+                monitor_secrets.extend(secrets);
+            }
+            Err(error) => renderer.add_error_for_all_nodes(all_nodes, error),
+        }
+    }
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&set.name));
+    for sentinel in &set.nodes {
+        let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
+        let (overrides, errors) = render_block(&sentinel.overrides, options);
+        for error in errors {
+            renderer.add_error(location, error);
+        }
+        let (directives, mut secrets) = shared.render_with(&overrides);
+        let global = match global_lines(renderer, set, sentinel) {
+            Ok(lines) => lines,
+            Err(error) => {
+                renderer.add_error(location, error);
+                continue;
+            }
+        };
+        secrets.extend(global.secrets);
+        secrets.extend(monitor_secrets.iter().cloned());
+        start_script::emit_sentinel(renderer, set, sentinel, &secrets);
+        let node = comment_text(&sentinel.id.0);
+        let data = SentinelConf {
+            spec: &spec,
+            set: &name,
+            node: &node,
+            directives,
+            global: global.text,
+            watches: &watches,
+        };
+        match renderer.templates.render("sentinel.conf.j2", &data) {
+            Ok(text) => {
+                renderer.add(location, InstallPolicy::Merge, GROUP_READABLE_MODE, text.into_bytes(), secrets);
+            }
+            Err(error) => renderer.add_error(location, error),
+        }
+    }
+}
+
+/// If `set` monitors the deployment: the deployment, the index of its initial primary, and its Sentinel settings.
+fn monitored_by<'m>(
+    deployment: &'m Deployment,
+    set: &SentinelSet,
+) -> Option<(&'m Deployment, usize, &'m Monitor)> {
+    match &deployment.topology {
+        Topology::Sentinel { primary, monitor } if monitor.sentinel_set.value == set.name.value => {
+            Some((deployment, *primary, monitor))
+        }
+        _ => None,
+    }
+}
+
+/// The `sentinel` lines that are not about a single deployment.
+fn global_lines(
+    renderer: &Renderer<'_>,
+    set: &SentinelSet,
+    sentinel: &Sentinel,
+) -> Result<SentinelLines, RenderErrorKind> {
+    let mut lines = SentinelLines::default();
+    for setting in set.global_directives_for(sentinel) {
+        lines.push_setting(renderer.secret_resolver, setting, None)?;
+    }
+    Ok(lines)
+}
+
+fn monitor_section(
+    renderer: &Renderer<'_>,
+    set: &SentinelSet,
+    deployment: &Deployment,
+    primary: usize,
+    monitor: &Monitor,
+) -> Result<(MonitorSection, Vec<SecretSlot>), RenderErrorKind> {
+    let name = monitor.master_name.as_str();
+    let mut lines = SentinelLines::default();
+    // `monitor` comes first, because Redis 6.0 rejects options for a name that it does not monitor yet.
+    if let Some(node) = deployment.nodes.get(primary) {
+        let address = renderer.model.host(node.host).address.value.as_str();
+        let (port, quorum) =
+            (deployment.replication_port(node).to_string(), monitor.quorum.value.to_string());
+        lines.push_args(&["monitor", name, address, &port, &quorum])?;
+    }
+    for setting in monitor.settings.list() {
+        lines.push_setting(renderer.secret_resolver, setting, Some(name))?;
+    }
+    // Settings of the deployment override the credentials of the sentinel set.
+    let is_overridden = |option: &str| monitor.settings.get(option).is_some();
+    if let Some(login) = &set.auth {
+        if let Some(user) = login.user.as_ref().filter(|_| !is_overridden("auth-user")) {
+            lines.push_args(&["auth-user", name, &user.value])?;
+        }
+        if !is_overridden("auth-pass") {
+            lines.push_secret(renderer.secret_resolver, &["auth-pass", name], &login.password.value)?;
+        }
+    }
+    Ok((MonitorSection { deployment: comment_text(&deployment.name), directives: lines.text }, lines.secrets))
+}

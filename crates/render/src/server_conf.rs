@@ -1,0 +1,187 @@
+//! redis.conf and valkey.conf.
+
+use cachewright_diagnostic::escape::comment_text;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{Deployment, Origin, Secret, Setting, SettingValue, Settings};
+use cachewright_servers::catalog::{Engine, SettingOwner, Target, Version};
+use cachewright_servers::text::Unrepresentable;
+use cachewright_servers::text::conf::survives_unescaped;
+use cachewright_servers::text::sentinel::survives_rewrite;
+use cachewright_servers::value::Value;
+use serde::Serialize;
+
+use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
+use super::block::{ConfBlock, ConfSection, push_comment, push_line};
+use super::error::RenderErrorKind;
+use super::renderer::{FileLocation, Renderer};
+use super::secret::SecretResolver;
+use super::start_script;
+
+/// The context of `redis.conf.j2`.
+#[derive(Debug, Clone, Serialize)]
+struct ServerConf<'a> {
+    spec: &'a str,
+    deployment: &'a str,
+    node: &'a str,
+    file: &'a str,
+    /// The directives, in sections, newline-terminated.
+    directives: &'a str,
+}
+
+/// Adds the configuration file of every node of a deployment.
+pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) {
+    let engine = deployment.target.engine;
+    let file = conf_file_name(engine);
+    let dir = deployment.name.value.as_str();
+    let rewrite = RewriteQuoting::for_target(&deployment.target);
+    let options = WriteOptions { resolver: renderer.secret_resolver, rewrite_quoting: rewrite };
+    let (shared, errors) = render_block(&deployment.shared_settings, options);
+    for error in errors {
+        renderer.add_error_for_all_nodes(FileLocation { dir, node: None, file }, error);
+    }
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(dir));
+    for node in &deployment.nodes {
+        let location = FileLocation { dir, node: Some(&node.id), file };
+        let (overrides, errors) = render_block(&node.overrides, options);
+        for error in errors {
+            renderer.add_error(location, error);
+        }
+        let (directives, secrets) = shared.render_with(&overrides);
+        start_script::emit(renderer, deployment, node, &secrets);
+        let data = ServerConf {
+            spec: &spec,
+            deployment: &name,
+            node: &comment_text(&node.id.0),
+            file,
+            directives: &directives,
+        };
+        match renderer.templates.render("redis.conf.j2", data) {
+            Ok(text) => {
+                renderer.add(location, InstallPolicy::Merge, GROUP_READABLE_MODE, text.into_bytes(), secrets);
+            }
+            Err(error) => renderer.add_error(location, error),
+        }
+    }
+}
+
+pub fn conf_file_name(engine: Engine) -> &'static str {
+    if engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct WriteOptions<'a> {
+    pub(super) resolver: SecretResolver<'a>,
+    pub(super) rewrite_quoting: RewriteQuoting,
+}
+
+/// How `CONFIG REWRITE` writes values with spaces, quotes or backslashes. A corrupted value prevents the next start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RewriteQuoting {
+    /// It quotes and escapes them.
+    Correct,
+    /// It writes `requirepass` without quotes: 6.0 (`rewriteConfigRequirepassOption` in config.c of 6.0.16; seen
+    /// on a running server); 6.2.14 and later quote it.
+    UnquotedRequirepass,
+    /// It quotes every string but escapes nothing: Valkey 8.1.1, as seen on a server; 8.0.1 and 9.1.2 escape.
+    Unescaped,
+}
+
+impl RewriteQuoting {
+    pub(super) fn for_target(target: &Target) -> Self {
+        let (first, last) = (target.versions.first, target.versions.last);
+        match target.engine {
+            Engine::Redis if first < Version::new(6, 2, 0) => RewriteQuoting::UnquotedRequirepass,
+            Engine::Valkey if first <= Version::new(8, 1, 1) && last >= Version::new(8, 1, 0) => {
+                RewriteQuoting::Unescaped
+            }
+            _ => RewriteQuoting::Correct,
+        }
+    }
+
+    /// Fails if a rewrite would corrupt the secret.
+    fn check_survives_rewrite(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
+        match self {
+            RewriteQuoting::UnquotedRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
+            RewriteQuoting::Correct | RewriteQuoting::UnquotedRequirepass => Ok(()),
+            RewriteQuoting::Unescaped => survives_unescaped(&secret.0),
+        }
+    }
+}
+
+/// Renders the settings, and returns an error for each one that cannot be written.
+pub(super) fn render_block<'m>(
+    settings: &'m Settings,
+    options: WriteOptions<'_>,
+) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
+    let (mut block, mut errors) = (ConfBlock::default(), Vec::new());
+    for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
+        let mut text = String::new();
+        match write_setting(&mut text, setting, options) {
+            Ok(secrets) => block.add(section(setting), &setting.name, text, secrets),
+            Err(error) => errors.push(error),
+        }
+    }
+    (block, errors)
+}
+
+fn section(setting: &Setting) -> ConfSection {
+    setting.directive.map_or(ConfSection::ModuleSettings, |directive| ConfSection::Known(directive.group))
+}
+
+/// Whether the server maintains this setting itself, in which case it is not rendered. A fixed `replicaof`, for
+/// example, would make a promoted primary replicate from the failed one again.
+pub(super) fn is_server_managed(setting: &Setting) -> bool {
+    setting.directive.is_some_and(|directive| directive.owner == SettingOwner::Server)
+}
+
+/// Appends the lines of a setting, and returns the secrets that they need.
+fn write_setting(
+    text: &mut String,
+    setting: &Setting,
+    options: WriteOptions<'_>,
+) -> Result<Vec<SecretSlot>, RenderErrorKind> {
+    let name = setting.name.as_str();
+    if matches!(setting.origin, Origin::Node(_)) {
+        push_comment(text, "Set for this node alone.");
+    }
+    let lines = match &setting.value {
+        SettingValue::Secret(reference) => return write_secret(text, name, reference, options),
+        SettingValue::Value(value) => value.to_lines(),
+        SettingValue::Values(values) => values.iter().flat_map(Value::to_lines).collect(),
+        SettingValue::Lines(lines) => {
+            lines.iter().map(|args| args.iter().map(|arg| arg.clone().into_bytes()).collect()).collect()
+        }
+    };
+    // An empty value is not a secret: it disables the password.
+    if setting.is_secret() && lines.iter().flatten().any(|arg| !arg.is_empty()) {
+        return Err(RenderErrorKind::LiteralSecret { directive: name.to_owned() });
+    }
+    for args in lines {
+        push_line(text, name, &args).map_err(|cause| unrepresentable(name, None, cause))?;
+    }
+    Ok(Vec::new())
+}
+
+/// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
+fn write_secret(
+    text: &mut String,
+    name: &str,
+    reference: &SecretRef,
+    options: WriteOptions<'_>,
+) -> Result<Vec<SecretSlot>, RenderErrorKind> {
+    let (secret, slot) = options.resolver.resolve(reference, SecretLocation::Directive(name.to_owned()))?;
+    match secret {
+        None => push_comment(text, &format!("{name}: secret {reference}, left out")),
+        Some(secret) => {
+            let survives = options.rewrite_quoting.check_survives_rewrite(name, &secret);
+            survives
+                .and_then(|()| push_line(text, name, &[secret.0]))
+                .map_err(|cause| unrepresentable(name, Some(reference), cause))?;
+        }
+    }
+    Ok(vec![slot])
+}
+
+fn unrepresentable(name: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> RenderErrorKind {
+    RenderErrorKind::Unrepresentable { what: name.to_owned(), secret: secret.cloned(), cause }
+}

@@ -1,0 +1,188 @@
+//! Validates and renders the custom templates of a spec.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, closest_match};
+use cachewright_model::spec::TemplateDir;
+use cachewright_model::spec::secrets::mentions_secret;
+use cachewright_model::{CustomTemplates, Model};
+use minijinja::{Environment, ErrorKind, Value, context};
+
+use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
+use super::{BUILT_IN, RenderErrorKind, failure, filters, forbidden};
+
+/// The instruction limit for one file: about a second and 600 MB.
+const FUEL: u64 = 10_000_000;
+/// The limit for nested includes and macro calls.
+const RECURSION_LIMIT: usize = 60;
+
+#[derive(Debug)]
+pub(crate) struct CustomRenderer<'m> {
+    dir: &'m TemplateDir,
+    environment: Environment<'m>,
+    /// Templates that ran out of fuel are not tried again for other nodes.
+    out_of_fuel: RefCell<BTreeMap<String, RenderErrorKind>>,
+}
+
+/// An environment for untrusted templates.
+pub(super) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
+    let mut environment = super::environment()?;
+    filters::register(&mut environment);
+    // `debug()` would print the state of the engine.
+    environment.remove_global("debug");
+    environment.set_fuel(Some(FUEL));
+    environment.set_recursion_limit(RECURSION_LIMIT);
+    environment.set_debug(true);
+    forbidden::install_runtime_checks(&mut environment);
+    Ok(environment)
+}
+
+impl<'m> CustomRenderer<'m> {
+    /// Compiles all templates. They must have passed [`check`].
+    pub(crate) fn new(dir: &'m TemplateDir) -> Result<Self, RenderErrorKind> {
+        let mut environment = environment().map_err(|error| super::engine_error(&error))?;
+        for file in &dir.files {
+            environment.add_template(&file.name, &file.text).map_err(|error| super::engine_error(&error))?;
+        }
+        Ok(CustomRenderer { dir, environment, out_of_fuel: RefCell::default() })
+    }
+
+    pub(crate) fn render(&self, name: &str, data: &Value) -> Result<String, RenderErrorKind> {
+        if let Some(kind) = self.out_of_fuel.borrow().get(name) {
+            return Err(kind.clone());
+        }
+        let rendered = self.environment.get_template(name).and_then(|template| template.render(data));
+        rendered.map_err(|error| {
+            let kind = match failure::diagnostic(self.dir, &error, Some(data)) {
+                Some(diagnostic) => RenderErrorKind::Custom(Box::new(diagnostic)),
+                None => super::engine_error(&error),
+            };
+            if error.kind() == ErrorKind::OutOfFuel {
+                self.out_of_fuel.borrow_mut().insert(name.to_owned(), kind.clone());
+            }
+            kind
+        })
+    }
+}
+
+/// Finds the errors in custom templates and artifacts that can be detected without rendering.
+pub(crate) fn check(model: &Model) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
+    let uses = check_files(&model.templates.dir, &mut diagnostics);
+    diagnostics.extend(unused_templates(&model.templates, &uses));
+    diagnostics.extend(unused_artifacts(model));
+    diagnostics
+}
+
+/// Validates each file, and returns what it uses.
+fn check_files<'m>(
+    dir: &'m TemplateDir,
+    diagnostics: &mut Diagnostics,
+) -> BTreeMap<&'m str, TemplateUses<'m>> {
+    let mut uses = BTreeMap::new();
+    // This only fails because of a bug, which rendering reports.
+    let Ok(mut environment) = environment() else { return uses };
+    for file in &dir.files {
+        let file_uses = TemplateUses::read(file, environment.syntax());
+        diagnostics.extend(forbidden::diagnostics(&file_uses));
+        diagnostics.extend(file_uses.empty_cycle_calls.iter().map(|span| {
+            Diagnostic::new(builtin::INVALID_TEMPLATE, *span, "`loop.cycle` needs at least one value")
+                .help("list the values, as in `loop.cycle(\"odd\", \"even\")`")
+        }));
+        if let Some(span) = file_uses.limit_exceeded_at {
+            let title = format!(
+                "template is too complex: the limits are {MAX_TOKENS_PER_TAG} tokens per tag and {MAX_ELIF} `elif` per file"
+            );
+            let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
+            diagnostics.push(diagnostic.help("split it, or loop over a list with `{% for %}`"));
+        } else {
+            match environment.add_template(&file.name, &file.text) {
+                Ok(()) => {
+                    diagnostics.extend(unknown_filters(
+                        &environment,
+                        &file_uses,
+                        mentions_secret(&file.text),
+                    ));
+                }
+                Err(error) => diagnostics.extend(failure::diagnostic(dir, &error, None)),
+            }
+        }
+        uses.insert(file.name.as_str(), file_uses);
+    }
+    uses
+}
+
+fn unknown_filters<'f>(
+    environment: &'f Environment<'_>,
+    uses: &'f TemplateUses<'_>,
+    hide_names: bool,
+) -> impl Iterator<Item = Diagnostic> + 'f {
+    let is_filter = environment.compile_expression("name is filter").ok();
+    uses.filters.iter().filter_map(move |used| {
+        let exists = is_filter.as_ref()?.eval(context! { name => used.value }).ok()?;
+        if exists.is_true() {
+            return None;
+        }
+        let title = format!("there is no filter `{}`", if hide_names { MASK } else { used.value });
+        let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, used.span, title);
+        let built_in = super::filters::FILTERS.iter().map(|filter| filter.name);
+        Some(match closest_match(used.value, built_in) {
+            Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
+            None => diagnostic.help(
+                "`cachewright explain templates#filters` lists our filters; the others are minijinja's own",
+            ),
+        })
+    })
+}
+
+/// Templates that no artifact uses, directly or indirectly.
+fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses<'_>>) -> Vec<Diagnostic> {
+    let mut queue: Vec<&str> =
+        custom.artifacts.iter().map(|artifact| artifact.template.value.as_str()).collect();
+    let mut used: BTreeSet<&str> = BTreeSet::new();
+    let mut computed = false;
+    while let Some(name) = queue.pop() {
+        let Some(file_uses) = uses.get(name).filter(|_| used.insert(name)) else { continue };
+        computed |= file_uses.has_dynamic_includes;
+        queue.extend(&file_uses.templates);
+    }
+    let mut diagnostics = Vec::new();
+    for file in custom.dir.files.iter().filter(|file| !used.contains(file.name.as_str())) {
+        let span = Sources::span(file.source, failure::line_range(&file.text, 1));
+        let name = file.name.escape_debug();
+        if custom.incomplete {
+            continue;
+        }
+        if BUILT_IN.iter().any(|(built_in, _)| *built_in == file.name) {
+            let title = format!("`{name}` does not replace our own template of that name");
+            diagnostics.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
+                "write settings under `config`, change units with `systemctl edit`, and render further files with `[artifacts]`; then remove the file",
+            ));
+        } else if !computed {
+            let title = format!("nothing uses the template `{name}`");
+            diagnostics.push(
+                Diagnostic::new(builtin::UNUSED_TEMPLATE, span, title)
+                    .help("use it in `[artifacts]`, include it from another template, or delete it"),
+            );
+        }
+    }
+    diagnostics
+}
+
+/// Artifacts that match no deployment.
+fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
+    use crate::artifacts::engines_and_names;
+
+    let all = engines_and_names(model);
+    let unused = model.templates.artifacts.iter().filter(|artifact| {
+        artifact.scope != cachewright_model::spec::ArtifactScope::Architecture
+            && !all.iter().any(|(kind, name)| artifact.applies_to(*kind, name))
+    });
+    let diagnostic = |artifact: &cachewright_model::CustomArtifact| {
+        let title = format!("`{}` matches no deployment", artifact.name.value);
+        Diagnostic::new(builtin::UNUSED_ARTIFACT, artifact.name.span, title)
+            .help("correct its `engines` or `deployments`, or remove the artifact")
+    };
+    if all.is_empty() { Vec::new() } else { unused.map(diagnostic).collect() }
+}

@@ -1,0 +1,77 @@
+//! Compiles and renders the built-in templates and the custom templates of a spec.
+
+use minijinja::syntax::SyntaxConfig;
+use minijinja::value::Serde;
+use minijinja::{AutoEscape, Environment, UndefinedBehavior};
+use serde::Serialize;
+
+use super::error::RenderErrorKind;
+
+mod custom;
+mod failure;
+mod filters;
+mod forbidden;
+mod uses;
+
+pub(super) use self::custom::{CustomRenderer, check};
+pub use self::filters::FILTERS;
+
+/// The name and source text of each built-in template. Some are only included by other templates.
+const BUILT_IN: &[(&str, &str)] = &[
+    ("redis.conf.j2", include_str!("../../../../templates/redis.conf.j2")),
+    ("sentinel.conf.j2", include_str!("../../../../templates/sentinel.conf.j2")),
+    ("bootstrap-ask.sh.j2", include_str!("../../../../templates/bootstrap-ask.sh.j2")),
+    ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
+    ("bootstrap-replicas.sh.j2", include_str!("../../../../templates/bootstrap-replicas.sh.j2")),
+    ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
+    ("server.service.j2", include_str!("../../../../templates/server.service.j2")),
+    ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),
+    ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
+    ("memcached.sysconfig.j2", include_str!("../../../../templates/memcached.sysconfig.j2")),
+    ("integrations/rules.yml.j2", include_str!("../../../../templates/integrations/rules.yml.j2")),
+    ("integrations/dashboard.json.j2", include_str!("../../../../templates/integrations/dashboard.json.j2")),
+    ("clients/python/__init__.py.j2", include_str!("../../../../templates/clients/python/__init__.py.j2")),
+    ("compose.yaml.j2", include_str!("../../../../templates/compose.yaml.j2")),
+    ("kubernetes.yaml.j2", include_str!("../../../../templates/kubernetes.yaml.j2")),
+    ("kustomization.yaml.j2", include_str!("../../../../templates/kustomization.yaml.j2")),
+    ("elasticache.tf.j2", include_str!("../../../../templates/elasticache.tf.j2")),
+    ("sysctl.conf.j2", include_str!("../../../../templates/sysctl.conf.j2")),
+];
+
+/// The compiled built-in templates.
+#[derive(Debug)]
+pub(super) struct BuiltInTemplates(Environment<'static>);
+
+/// A strict environment without auto-escaping or access to files.
+pub fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
+    let mut environment = Environment::new();
+    environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment.set_auto_escape_callback(|_| AutoEscape::None);
+    let syntax =
+        SyntaxConfig::builder().keep_trailing_newline(true).trim_blocks(true).lstrip_blocks(true).build()?;
+    environment.set_syntax(syntax);
+    Ok(environment)
+}
+
+impl BuiltInTemplates {
+    pub(super) fn new() -> Result<Self, RenderErrorKind> {
+        let compiled = environment().and_then(|mut environment| {
+            filters::register(&mut environment);
+            for (name, text) in BUILT_IN {
+                environment.add_template(name, text)?;
+            }
+            Ok(environment)
+        });
+        compiled.map(BuiltInTemplates).map_err(|error| engine_error(&error))
+    }
+
+    pub(super) fn render(&self, template: &str, data: impl Serialize) -> Result<String, RenderErrorKind> {
+        let template = self.0.get_template(template).map_err(|error| engine_error(&error))?;
+        template.render(Serde(data)).map_err(|error| engine_error(&error))
+    }
+}
+
+/// Converts a minijinja error using its short message, because the long form prints the template's variables.
+fn engine_error(error: &minijinja::Error) -> RenderErrorKind {
+    RenderErrorKind::Template { message: error.to_string() }
+}

@@ -1,0 +1,154 @@
+//! Finds out what writing would change, without changing anything.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cachewright_model::Model;
+
+use super::OutputError;
+use super::dir::OutputDir;
+use super::previous::PreviousRuns;
+use crate::conflicts::parents;
+use crate::manifest::versions;
+use crate::{Artifact, Bytes, MANIFEST};
+
+/// How an output directory differs from the rendered files. The file lists and counts exclude the manifest.
+#[derive(Debug, Default)]
+pub struct OutputComparison<'a> {
+    /// Files that are missing or have different content.
+    pub changed: Vec<ChangedFile<'a>>,
+    /// Files that differ only in their mode, with the mode on disk.
+    pub wrong_mode: Vec<(&'a Artifact, u32)>,
+    pub unchanged: usize,
+    /// Files that are no longer rendered. Writing removes them.
+    pub obsolete: BTreeSet<String>,
+    /// Files that are no longer rendered, but were edited by hand. Writing keeps them.
+    pub obsolete_but_edited: Vec<String>,
+    /// The directories of files that are no longer rendered, even if an interrupted run has removed the files.
+    pub(super) obsolete_dirs: BTreeSet<String>,
+    /// Whether the manifest is missing or has different content.
+    pub manifest_changed: bool,
+    pub version_changes: Vec<VersionChange>,
+}
+
+#[derive(Debug)]
+pub struct ChangedFile<'a> {
+    pub old: Option<ExistingFile>,
+    pub new: &'a Artifact,
+}
+
+#[derive(Debug)]
+pub struct ExistingFile {
+    pub bytes: Bytes,
+    pub mode: u32,
+    pub origin: FileOrigin,
+    /// Whether a manifest says that it was rendered with secrets.
+    pub has_secrets: bool,
+}
+
+/// Who wrote the content of an existing file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileOrigin {
+    /// A manifest lists it with this checksum.
+    Rendered,
+    /// A manifest lists it with a different checksum.
+    Edited,
+    /// No manifest lists it.
+    Unmanaged,
+}
+
+/// A deployment whose engine or version differs from the last run.
+#[derive(Debug)]
+pub struct VersionChange {
+    pub deployment: String,
+    pub old: String,
+    pub new: String,
+}
+
+impl OutputComparison<'_> {
+    /// The paths of the existing files that writing overwrites, limited to those whose current content has this origin.
+    pub fn overwritten_paths(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
+        self.changed
+            .iter()
+            .filter(move |file| file.old.as_ref().is_some_and(|old| old.origin == origin))
+            .map(|file| file.new.path.as_str())
+    }
+
+    /// Whether nothing is left at `path` after removing the obsolete files. This lets a file become a directory, and
+    /// the reverse.
+    fn is_vacant_after_cleanup(&self, dir: &OutputDir, path: &str) -> bool {
+        self.obsolete.contains(path)
+            || (self.obsolete_dirs.contains(path)
+                && dir.list(path).is_ok_and(|entries| {
+                    entries.iter().all(|entry| self.is_vacant_after_cleanup(dir, entry))
+                }))
+    }
+}
+
+/// Compares the rendered files of `model` with the directory `root`, which does not have to exist.
+pub fn compare<'a>(
+    root: &Path,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    if let Some(dir) = OutputDir::open(root)? {
+        return compare_dir(&dir, model, files);
+    }
+    let changed = files.iter().filter(|file| file.path != MANIFEST).map(|new| ChangedFile { old: None, new });
+    Ok(OutputComparison { changed: changed.collect(), manifest_changed: true, ..OutputComparison::default() })
+}
+
+pub(super) fn compare_dir<'a>(
+    dir: &OutputDir,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    let previous = PreviousRuns::read(dir, &model.name)?;
+    let mut comparison = OutputComparison::default();
+
+    let rendered: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
+    for path in previous.paths().filter(|path| !rendered.contains(path)) {
+        comparison.obsolete_dirs.extend(parents(path).map(str::to_owned));
+        match dir.read(path) {
+            Ok(None) => {}
+            Ok(Some((bytes, _))) if previous.origin(path, &bytes) == FileOrigin::Rendered => {
+                comparison.obsolete.insert(path.to_owned());
+            }
+            Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
+                comparison.obsolete_but_edited.push(path.to_owned());
+            }
+            Err(error) => return Err(error),
+        }
+    }
+
+    for new in files {
+        let old = match dir.read(&new.path) {
+            Err(OutputError::WrongFileType { .. })
+                if comparison.is_vacant_after_cleanup(dir, dir.first_non_dir(&new.path)) =>
+            {
+                None
+            }
+            old => old?,
+        };
+        match old {
+            old if new.path == MANIFEST => {
+                comparison.manifest_changed = old.is_none_or(|(bytes, _)| bytes != new.bytes);
+            }
+            Some((bytes, mode)) if bytes != new.bytes => {
+                let origin = previous.origin(&new.path, &bytes);
+                let old = ExistingFile { bytes, mode, origin, has_secrets: previous.has_secrets(&new.path) };
+                comparison.changed.push(ChangedFile { old: Some(old), new });
+            }
+            Some((_, mode)) if mode != new.mode => comparison.wrong_mode.push((new, mode)),
+            Some(_) => comparison.unchanged += 1,
+            None => comparison.changed.push(ChangedFile { old: None, new }),
+        }
+    }
+
+    for (deployment, new) in versions(model) {
+        if let Some(old) = previous.versions.get(&deployment).filter(|old| **old != new) {
+            comparison.version_changes.push(VersionChange { deployment, old: old.clone(), new });
+        }
+    }
+    Ok(comparison)
+}

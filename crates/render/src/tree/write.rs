@@ -1,0 +1,170 @@
+//! Brings an output directory up to date, with all files or none.
+//!
+//! 1. Stage the changed files in the work directory, and check that their destinations are writable.
+//! 2. Save the new manifest as a pending one. If this run is killed, the next one uses it to recognize these files.
+//! 3. Remove obsolete files, rename the staged ones into place, and rename the manifest last.
+//!
+//! Only the manifest is synced to disk, because syncing each file would take minutes for a large fleet. The next run
+//! repairs files that a power failure has damaged.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Write};
+use std::path::Path;
+
+use cachewright_model::Model;
+use cap_std::fs::{FileType, OpenOptions, OpenOptionsExt, Permissions, PermissionsExt};
+use rustix::fs::{Access, AtFlags, accessat};
+
+use super::compare::compare_dir;
+use super::dir::{OutputDir, none_if_not_found};
+use super::previous::pending_manifests;
+use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
+use crate::{Artifact, MANIFEST};
+
+/// Writes the rendered files of `model`, which include the manifest, to `root`. Returns what changed.
+pub fn write<'a>(
+    root: &Path,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    let existed = OutputDir::open(root)?.is_some();
+    let create_error = |cause| OutputError::Io { action: "create the folder", path: root.to_owned(), cause };
+    fs::create_dir_all(root).map_err(create_error)?;
+    let dir = OutputDir::open(root)?.ok_or_else(|| create_error(io::ErrorKind::NotFound.into()))?;
+    let _lock = lock(&dir)?;
+    // Rejects a symlink or file with this name.
+    dir.exists(WORK_DIR, FileType::dir())?;
+
+    let result = update(&dir, model, files);
+
+    // The next run removes whatever this cleanup leaves behind.
+    let _ = remove_all(&dir, &staging_dir());
+    if result.is_ok() || pending_manifests(&dir).is_ok_and(|pending| pending.is_empty()) {
+        let _ = remove_all(&dir, WORK_DIR);
+    }
+    if result.is_err() && !existed {
+        let _ = fs::remove_dir(root);
+    }
+    result
+}
+
+fn lock(dir: &OutputDir) -> Result<File, OutputError> {
+    let file = dir.handle.try_clone().map_err(dir.io_error_context("lock", ""))?.into_std_file();
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(OutputError::Locked { path: dir.path.clone() }),
+        Err(TryLockError::Error(cause)) => Err(dir.io_error_context("lock", "")(cause)),
+    }
+}
+
+fn update<'a>(
+    dir: &OutputDir,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    prepare_work_dir(dir).map_err(dir.io_error_context("write to", ""))?;
+    let comparison = compare_dir(dir, model, files)?;
+    if let Some(path) = comparison.overwritten_paths(FileOrigin::Unmanaged).next() {
+        return Err(OutputError::Unmanaged { path: dir.path.join(path) });
+    }
+    for file in &comparison.changed {
+        stage(dir, file.new).map_err(dir.io_error_context("write", &file.new.path))?;
+    }
+    let obsolete = comparison.obsolete.iter().map(String::as_str);
+    for path in paths_to_rename(dir, &comparison).into_iter().chain(obsolete).map(parent) {
+        accessat(&dir.handle, path, Access::WRITE_OK | Access::EXEC_OK, AtFlags::empty())
+            .map_err(|errno| dir.io_error_context("write to", path)(errno.into()))?;
+    }
+    // An unchanged manifest already lists all files.
+    let manifest = files.iter().find(|file| comparison.manifest_changed && file.path == MANIFEST);
+    let pending = manifest.map(|manifest| save_pending(dir, manifest)).transpose();
+    let pending = pending.map_err(dir.io_error_context("write", MANIFEST))?;
+    commit(dir, &comparison, pending).map_err(|error| OutputError::Incomplete(Box::new(error)))?;
+    Ok(comparison)
+}
+
+/// Removes the staged files of a killed run, and hides the work directory from git.
+fn prepare_work_dir(dir: &OutputDir) -> io::Result<()> {
+    let gitignore = format!("{WORK_DIR}/.gitignore");
+    dir.handle.create_dir_all(WORK_DIR)?;
+    remove_all(dir, &staging_dir())?;
+    remove_all(dir, &gitignore)?;
+    dir.handle.write(gitignore, "*\n")
+}
+
+fn stage(dir: &OutputDir, artifact: &Artifact) -> io::Result<cap_std::fs::File> {
+    let path = staged_path(&artifact.path);
+    dir.handle.create_dir_all(parent(&path))?;
+    // The mode is set on creation so that secrets are never readable, and again to override the umask.
+    let mut file =
+        dir.handle.open_with(path, OpenOptions::new().write(true).create_new(true).mode(artifact.mode))?;
+    file.set_permissions(Permissions::from_mode(artifact.mode))?;
+    file.write_all(&artifact.bytes)?;
+    Ok(file)
+}
+
+/// Saves a manifest next to those of interrupted runs, and returns its path.
+fn save_pending(dir: &OutputDir, manifest: &Artifact) -> io::Result<String> {
+    let path = |number: usize| format!("{WORK_DIR}/pending-{number}.json");
+    let mut number = 0;
+    while dir.handle.exists(path(number)) {
+        number += 1;
+    }
+    stage(dir, manifest)?.sync_all()?;
+    dir.handle.rename(staged_path(MANIFEST), &dir.handle, path(number))?;
+    Ok(path(number))
+}
+
+fn commit(
+    dir: &OutputDir,
+    comparison: &OutputComparison<'_>,
+    pending_manifest: Option<String>,
+) -> Result<(), OutputError> {
+    let rename = |from: String, to: &str| {
+        dir.handle.rename(from, &dir.handle, to).map_err(dir.io_error_context("write", to))
+    };
+    for path in &comparison.obsolete {
+        dir.handle.remove_file(path).map_err(dir.io_error_context("remove", path))?;
+    }
+    // Children before their parents. Removing fails for directories that are not empty.
+    for path in comparison.obsolete_dirs.iter().rev().filter(|path| dir.is_dir(path)) {
+        let _ = dir.handle.remove_dir(path);
+    }
+    for path in paths_to_rename(dir, comparison) {
+        rename(staged_path(path), path)?;
+    }
+    for (file, _) in &comparison.wrong_mode {
+        let permissions = Permissions::from_mode(file.mode);
+        dir.handle
+            .set_permissions(&file.path, permissions)
+            .map_err(dir.io_error_context("set the mode of", &file.path))?;
+    }
+    pending_manifest.map_or(Ok(()), |pending| rename(pending, MANIFEST))
+}
+
+/// The changed files, except that a new directory is renamed as a whole.
+fn paths_to_rename<'a>(dir: &OutputDir, comparison: &OutputComparison<'a>) -> BTreeSet<&'a str> {
+    comparison.changed.iter().map(|file| dir.first_non_dir(&file.new.path)).collect()
+}
+
+/// Like `rm -rf`.
+fn remove_all(dir: &OutputDir, path: &str) -> io::Result<()> {
+    if dir.is_dir(path) {
+        dir.handle.remove_dir_all(path)
+    } else {
+        none_if_not_found(dir.handle.remove_file(path)).map(drop)
+    }
+}
+
+fn staging_dir() -> String {
+    format!("{WORK_DIR}/staged")
+}
+
+fn staged_path(path: &str) -> String {
+    format!("{}/{path}", staging_dir())
+}
+
+fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or(".", |(parent, _)| parent)
+}

@@ -1,0 +1,176 @@
+//! Decides which directories a systemd unit creates for its server and lets it access.
+
+use std::collections::BTreeSet;
+
+use cachewright_servers::text::Unrepresentable;
+use cachewright_servers::text::systemd::write_path_list;
+use serde::Serialize;
+
+/// The directory settings of a unit, each as written after the `=`.
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct UnitDirs {
+    /// The data directory, if systemd can create it (`StateDirectory=`).
+    state: Option<String>,
+    /// Directories for sockets and the like below /run (`RuntimeDirectory=`).
+    runtime: Option<String>,
+    /// All others that it writes to; they are created when the host is set up (`ReadWritePaths=`).
+    writable: Option<String>,
+    /// The same as a list.
+    #[serde(skip)]
+    pub(super) required: Vec<String>,
+    /// `ProtectHome=`.
+    protect_home: &'static str,
+    /// `PrivateTmp=`.
+    private_tmp: &'static str,
+}
+
+impl UnitDirs {
+    /// `written` and `read` are the directories that the server writes to and reads. They may be relative to `data`.
+    pub(super) fn new(
+        data: Option<&str>,
+        written: impl IntoIterator<Item = String>,
+        read: impl IntoIterator<Item = String>,
+    ) -> Result<Self, Unrepresentable> {
+        let data = data.map(|data| normalize("/", data));
+        let base = data.as_deref().unwrap_or("/");
+        let written: BTreeSet<String> = written.into_iter().map(|path| normalize(base, &path)).collect();
+        let read: Vec<String> = read.into_iter().map(|path| normalize(base, &path)).collect();
+        let (mut state, mut runtime, mut writable) = (None, Vec::new(), Vec::new());
+        if let Some(data) = &data {
+            match relative_to(data, "/var/lib").filter(|rest| needs_no_quoting(rest)) {
+                Some(rest) => state = Some(rest.to_owned()),
+                None => writable.push(data.as_str()),
+            }
+        }
+        for dir in &written {
+            if data.as_deref().is_some_and(|data| is_at_or_below(dir, data)) || is_at_or_below(dir, "/dev") {
+                continue;
+            }
+            match relative_to(dir, "/run").filter(|rest| needs_no_quoting(rest) && !rest.starts_with("user/"))
+            {
+                Some(rest) => runtime.push(rest),
+                None => writable.push(dir.as_str()),
+            }
+        }
+        let all = || data.iter().chain(&written);
+        let is_in_home =
+            |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_at_or_below(path, home));
+        let is_in_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_at_or_below(path, tmp));
+        Ok(UnitDirs {
+            state,
+            runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
+            writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
+            required: writable.iter().map(|dir| (*dir).to_owned()).collect(),
+            protect_home: match (all().any(is_in_home), read.iter().any(is_in_home)) {
+                (true, _) => "no",
+                (false, true) => "read-only",
+                (false, false) => "yes",
+            },
+            private_tmp: if all().chain(&read).any(is_in_tmp) { "no" } else { "yes" },
+        })
+    }
+}
+
+pub(super) fn parent(file: &str) -> String {
+    match file.rsplit_once('/') {
+        Some(("", _)) => "/".to_owned(),
+        Some((dir, _)) => dir.to_owned(),
+        None => ".".to_owned(),
+    }
+}
+
+/// Makes a path absolute, and resolves `.` and `..`. With systemd, /var/run is always a symlink to /run.
+pub(super) fn normalize(base: &str, path: &str) -> String {
+    let absolute = if path.starts_with('/') { path.to_owned() } else { format!("{base}/{path}") };
+    let mut parts: Vec<&str> = Vec::new();
+    for part in absolute.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => drop(parts.pop()),
+            part => parts.push(part),
+        }
+    }
+    if parts.starts_with(&["var", "run"]) {
+        parts.remove(0);
+    }
+    format!("/{}", parts.join("/"))
+}
+
+/// `path` relative to `dir`, if it is strictly below it.
+fn relative_to<'p>(path: &'p str, dir: &str) -> Option<&'p str> {
+    path.strip_prefix(dir)?.strip_prefix('/').filter(|rest| !rest.is_empty())
+}
+
+fn is_at_or_below(path: &str, dir: &str) -> bool {
+    path == dir || relative_to(path, dir).is_some()
+}
+
+/// Whether a path needs no quoting in `StateDirectory=` and `RuntimeDirectory=`, where `:` is special.
+fn needs_no_quoting(path: &str) -> bool {
+    path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.+@/".contains(&byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unit_dirs(data: &str, written: &[&str], read: &[&str]) -> UnitDirs {
+        let list = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect::<Vec<_>>();
+        UnitDirs::new(Some(data), list(written), list(read)).unwrap()
+    }
+
+    #[test]
+    fn systemd_creates_state_and_runtime_dirs() {
+        let dirs = unit_dirs(
+            "/var/lib/redis/a",
+            &["/var/lib/redis/a/x", "/var/run/redis", "/run/b", "/var/log/redis", "/dev", "sub", "../b"],
+            &[],
+        );
+        assert_eq!(dirs.state.as_deref(), Some("redis/a"));
+        assert_eq!(dirs.runtime.as_deref(), Some("b redis"));
+        assert_eq!(dirs.writable.as_deref(), Some("/var/lib/redis/b /var/log/redis"));
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("yes", "yes"));
+    }
+
+    #[test]
+    fn paths_that_systemd_cannot_create_stay_writable() {
+        assert_eq!(unit_dirs("/var/lib", &[], &[]).writable.as_deref(), Some("/var/lib"));
+        assert_eq!(unit_dirs("/var/lib/a:b", &[], &[]).writable.as_deref(), Some("/var/lib/a:b"));
+        assert_eq!(
+            unit_dirs("/var/lib/a b", &["/run"], &[]).writable.as_deref(),
+            Some("\"/var/lib/a b\" /run")
+        );
+        assert!(UnitDirs::new(Some("/srv/\"a\""), [], []).is_err());
+    }
+
+    #[test]
+    fn required_paths_stay_accessible() {
+        let dirs = unit_dirs("/home/me/data", &[], &[]);
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("no", "yes"));
+        let dirs = unit_dirs("/srv/a", &["/tmp"], &["/root/tls"]);
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("read-only", "no"));
+    }
+
+    #[test]
+    fn paths_are_normalized() {
+        for (path, expected) in [
+            ("/a/b.c", "/a/b.c"),
+            ("/a..b/c", "/a..b/c"),
+            ("/", "/"),
+            ("a", "/base/a"),
+            ("/a/", "/a"),
+            ("//a", "/a"),
+            ("/a/./b", "/a/b"),
+            ("/a/../b", "/b"),
+            ("/var/run/a", "/run/a"),
+            ("/var/runner", "/var/runner"),
+        ] {
+            assert_eq!(normalize("/base", path), expected);
+        }
+    }
+
+    #[test]
+    fn parents() {
+        assert_eq!(["/a/b", "/a", "a"].map(parent), ["/a", "/", "."]);
+    }
+}

@@ -1,0 +1,82 @@
+//! Renders users.acl. The format has neither comments nor quoting, so there is no template.
+
+use cachewright_model::{Deployment, NodeId, SentinelSet, User};
+use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+
+use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
+use super::bytes::Bytes;
+use super::error::RenderErrorKind;
+use super::renderer::{FileLocation, Renderer};
+use super::secret::{SecretResolver, password_hash};
+
+/// Adds the same file for every node, if the deployment declares users.
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
+    let nodes = deployment.nodes.iter().map(|node| &node.id);
+    add(renderer, &deployment.name, &deployment.users, nodes);
+}
+
+/// Adds the same users.acl for every sentinel, if the sentinel set declares users.
+pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
+    add(renderer, &SentinelSet::dir_name(&set.name), &set.users, set.nodes.iter().map(|node| &node.id));
+}
+
+fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl Iterator<Item = &'m NodeId>) {
+    if users.is_empty() {
+        return;
+    }
+    let location = FileLocation { dir, node: None, file: "users.acl" };
+    let mut users: Vec<&User> = users.iter().collect();
+    // `default`, the user of unauthenticated connections, comes first.
+    users.sort_by_key(|user| (user.name.value != "default", user.name.value.as_str()));
+    let (mut bytes, mut secrets) = (Vec::new(), Vec::new());
+    for user in users {
+        match line(user, renderer.secret_resolver) {
+            Ok((text, slots)) => {
+                bytes.extend_from_slice(&text);
+                bytes.push(b'\n');
+                secrets.extend(slots);
+            }
+            Err(error) => renderer.add_error_for_all_nodes(location, error),
+        }
+    }
+    let bytes = Bytes::from(bytes);
+    for node in nodes {
+        let location = FileLocation { node: Some(node), ..location };
+        renderer.add(location, InstallPolicy::Replace, GROUP_READABLE_MODE, bytes.clone(), secrets.clone());
+    }
+}
+
+/// Builds the ACL line of a user. When rendering without secret values, the line has no password hashes, so no one can
+/// log in with a password until start.sh adds them.
+fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<SecretSlot>), RenderErrorKind> {
+    let (mut slots, mut hashes) = (Vec::new(), Vec::new());
+    for password in &user.passwords {
+        let password = &password.value;
+        let location = SecretLocation::for_password(&user.name.value, password);
+        let (secret, slot) = resolver.resolve(&password.secret, location)?;
+        if let Some(secret) = secret {
+            let hash = password_hash(password, &secret)
+                .ok_or_else(|| RenderErrorKind::InvalidHash { secret: password.secret.clone() })?;
+            hashes.push(AclRule::AddHash(Sensitive(hash)));
+        }
+        slots.push(slot);
+    }
+    let mut rules: Vec<AclRule> = user.rules.iter().map(|rule| rule.value.clone()).collect();
+    let index = password_index(&rules);
+    rules.splice(index..index, hashes);
+    let text = write_acl_line(&user.name, &rules)
+        .map_err(|cause| RenderErrorKind::unrepresentable(format!("user {}", user.name.value), cause))?;
+    Ok((text, slots))
+}
+
+/// The position of passwords among the rules: after `on` or `off`, but not before a rule that removes passwords or
+/// makes them unnecessary.
+pub fn password_index(rules: &[AclRule]) -> usize {
+    let resets_passwords =
+        |rule: &AclRule| matches!(rule, AclRule::Reset | AclRule::ResetPass | AclRule::NoPass);
+    let is_on_or_off = |rule: &AclRule| matches!(rule, AclRule::On | AclRule::Off);
+    match rules.iter().rposition(resets_passwords) {
+        Some(index) => index + 1,
+        None => usize::from(rules.first().is_some_and(is_on_or_off)),
+    }
+}

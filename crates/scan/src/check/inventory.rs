@@ -1,0 +1,130 @@
+//! The list of servers that `check` ends with.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, Sources, Span, Spanned};
+use cachewright_lint::{CheckedServer, Compiled};
+use cachewright_model::{Model, Property, UnknownScope};
+use cachewright_servers::catalog::Release;
+
+use super::CheckRun;
+use crate::kind::is_setting_name;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Coverage {
+    Full,
+    Partial,
+    None,
+}
+
+/// One declaration of servers: a service, a workload, a file, or a deployment in a spec.
+#[derive(Debug, Clone)]
+pub struct ServerRow {
+    pub name: String,
+    pub copies: usize,
+    pub release: Option<Release>,
+    pub is_release_assumed: bool,
+    pub file: String,
+    pub line: usize,
+    pub coverage: Coverage,
+    /// What could not be read, such as `version` or a setting's name.
+    pub unknown: BTreeSet<String>,
+}
+
+impl CheckRun {
+    /// Sorted by file. A server that several stacks share is listed once, with its lowest coverage.
+    pub fn servers(&self) -> Vec<ServerRow> {
+        let mut rows = Vec::new();
+        for spec in &self.specs.compiled {
+            for (name, release, copies) in spec.model.iter().flat_map(deployments) {
+                rows.push(ServerRow {
+                    copies,
+                    release: Some(release),
+                    ..ServerRow::new(name, name.span, &spec.sources)
+                });
+            }
+        }
+        for (_, stack) in &self.stacks {
+            rows.extend(stack.servers.iter().map(|server| ServerRow::existing(server, &stack.sources)));
+        }
+        rows.extend(self.unread.iter().flat_map(|(unit, result)| ServerRow::unread(unit, result)));
+        let key = |row: &ServerRow| {
+            (
+                row.file.clone(),
+                row.line,
+                row.name.clone(),
+                row.copies,
+                row.release.map(|release| release.to_string()),
+            )
+        };
+        rows.sort_by_cached_key(|row| (key(row), std::cmp::Reverse(row.coverage)));
+        rows.dedup_by_key(|row| key(row));
+        rows
+    }
+}
+
+impl ServerRow {
+    fn new(name: &str, span: Span, sources: &Sources) -> Self {
+        let position = sources.locate(span);
+        // A file is named after its path, which has a column of its own.
+        let short_name = name.rsplit('/').next().filter(|_| position.file.starts_with(name));
+        ServerRow {
+            name: short_name.unwrap_or(name).to_owned(),
+            copies: 1,
+            release: None,
+            is_release_assumed: false,
+            file: position.file.to_owned(),
+            line: position.start.line,
+            coverage: Coverage::Full,
+            unknown: BTreeSet::new(),
+        }
+    }
+
+    fn existing(server: &CheckedServer, sources: &Sources) -> Self {
+        if server.is_fork {
+            return ServerRow {
+                coverage: Coverage::None,
+                ..Self::new(&server.name, server.name.span, sources)
+            };
+        }
+        let unknown = server.unknowns.iter().map(|unknown| match &unknown.scope {
+            // Any other name may be a secret.
+            UnknownScope::Setting(name) if name.split(' ').all(is_setting_name) => name.as_str(),
+            UnknownScope::Setting(name) if name.parse::<Property>().is_ok() => name.as_str(),
+            UnknownScope::AnySetting | UnknownScope::AnyLine | UnknownScope::Setting(_) => "settings",
+            UnknownScope::Version => "version",
+            UnknownScope::Runtime => "runtime",
+        });
+        ServerRow {
+            copies: server.copies,
+            release: Some(server.release),
+            is_release_assumed: server.is_release_assumed,
+            coverage: if server.unknowns.is_empty() { Coverage::Full } else { Coverage::Partial },
+            unknown: unknown.map(str::to_owned).collect(),
+            ..Self::new(&server.name, server.name.span, sources)
+        }
+    }
+
+    fn unread(unit: &Path, result: &Compiled) -> impl Iterator<Item = Self> {
+        let spans =
+            result.diagnostics.iter().chain(result.silenced.iter()).take(1).flat_map(Diagnostic::spans);
+        spans.map(|span| ServerRow {
+            coverage: Coverage::None,
+            ..Self::new(&unit.to_string_lossy(), span, &result.sources)
+        })
+    }
+}
+
+/// The name, release and number of nodes of each deployment and sentinel set.
+pub(super) fn deployments(model: &Model) -> impl Iterator<Item = (&Spanned<String>, Release, usize)> {
+    let servers = model.deployments.iter().map(|set| {
+        let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
+        (&set.name, Release { versions, ..set.target.release() }, set.nodes.len())
+    });
+    let sentinels = model.sentinels.iter().map(|set| (&set.name, set.target.release(), set.nodes.len()));
+    servers
+        .chain(sentinels)
+        .chain(model.memcached.iter().map(|set| (&set.name, set.target.release(), set.nodes.len())))
+}

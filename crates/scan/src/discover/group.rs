@@ -1,0 +1,189 @@
+//! Decides which files belong together, and which are only a part of another input.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{Span, builtin};
+use cachewright_lint::fix::CanonicalReader;
+
+use super::{InputText, parent};
+use crate::files::ConfinedReader;
+use crate::format::{file_name, mentions_server};
+use crate::{
+    ExistingServer, InputFormat, Loader, Stack, compose_projects, is_compose_override,
+    is_default_compose_file,
+};
+
+/// With digits, these mark a directory as one node of a set, unlike `staging` and `production`.
+const NODE_WORDS: [&str; 6] = ["node", "master", "primary", "slave", "replica", "sentinel"];
+
+/// Files of one format that are read together. Never empty.
+pub(crate) struct Group {
+    inputs: Vec<InputText>,
+    /// Configuration files that a unit may mean by a path on its host.
+    nearby_configs: Vec<InputText>,
+}
+
+impl Group {
+    fn new<'a>(inputs: impl IntoIterator<Item = &'a InputText>) -> Self {
+        Group { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
+    }
+
+    pub(crate) fn name(&self) -> &Path {
+        &self.inputs[0].path
+    }
+
+    pub(crate) fn format(&self) -> InputFormat {
+        self.inputs[0].format
+    }
+
+    /// Whether it is on the command line.
+    pub(crate) fn is_named(&self) -> bool {
+        self.inputs[0].is_named
+    }
+
+    pub(crate) fn read_into(&self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+        let files: Vec<_> = self.inputs.iter().map(|input| loader.add(&input.path, &input.text)).collect();
+        for config in &self.nearby_configs {
+            loader.add(&config.path, &config.text);
+        }
+        loader.read_group(self.format(), &files)
+    }
+
+    /// `None` if there is nothing to report. Mistakes in files that have nothing to do with caches are not ours.
+    fn read(self, reader: &ConfinedReader) -> Option<(Group, Stack)> {
+        let files = reader.server_config_reader();
+        let mut loader = Loader::new(&files);
+        let servers = self.read_into(&mut loader);
+        let mut stack = loader.finish(servers);
+        if matches!(self.format(), InputFormat::Conf | InputFormat::Systemd) && !self.is_named() {
+            for server in &mut stack.servers {
+                server.may_be_outdated = true;
+            }
+        }
+        if stack.servers.is_empty() && !self.is_named() && self.format() != InputFormat::Elasticache {
+            let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
+            let names_image =
+                |line: &str| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line);
+            let has_server = |span: Span| stack.sources.get(span.source).text.lines().any(names_image);
+            stack.diagnostics.retain_mut(|diagnostic| {
+                is_relevant && diagnostic.rule == builtin::PARTLY_CHECKED
+                    || diagnostic.span().is_some_and(has_server)
+            });
+        }
+        (!stack.servers.is_empty()
+            || self.format() == InputFormat::Elasticache
+            || !stack.diagnostics.is_empty())
+        .then_some((self, stack))
+    }
+
+    pub(super) fn real_paths(&self) -> impl Iterator<Item = PathBuf> {
+        self.inputs.iter().map(|input| input.real_path.clone())
+    }
+
+    /// The other files that went into its stack.
+    pub(super) fn referenced_files(&self, stack: &Stack, reader: &ConfinedReader) -> BTreeSet<PathBuf> {
+        let is_in = |files: &[InputText], name: &str| files.iter().any(|file| file.path.as_os_str() == name);
+        let used = stack.sources.iter().filter(|source| {
+            !is_in(&self.inputs, &source.name)
+                && (source.is_mapped() || !is_in(&self.nearby_configs, &source.name))
+        });
+        let names: BTreeSet<&Path> = used.map(|source| Path::new(&source.name)).collect();
+        names.into_iter().map(|name| reader.canonical_path(name)).collect()
+    }
+}
+
+/// Reads the inputs that have this format.
+pub(super) fn read_groups(
+    format: InputFormat,
+    all: &[InputText],
+    reader: &ConfinedReader,
+) -> Vec<(Group, Stack)> {
+    let read = |groups: Vec<Group>| groups.into_iter().filter_map(|group| group.read(reader)).collect();
+    let inputs = all.iter().filter(|input| input.format == format);
+    let groups = match format {
+        InputFormat::Compose => {
+            let defaults = inputs.clone().filter(|input| is_default_compose_file(&input.path));
+            let defaults = defaults.map(|input| (parent(&input.path), input)).collect();
+            let dirs = group_by(inputs, |input| parent(&input.path));
+            dirs.iter().flat_map(projects).map(|project| with_base_above(project, &defaults)).collect()
+        }
+        InputFormat::Kubernetes | InputFormat::Elasticache => group_by(inputs, |input| parent(&input.path)),
+        InputFormat::Systemd => inputs.map(|unit| unit_with_configs(unit, all)).collect(),
+        _ => inputs.map(|input| Group::new([input])).collect(),
+    };
+    let stacks = without_included(read(groups), reader);
+    if format != InputFormat::Conf || stacks.len() == 1 {
+        return stacks;
+    }
+    // Only now is it known which files are servers, and which are included.
+    read(group_by(stacks.iter().flat_map(|(group, _)| &group.inputs), set_dir))
+}
+
+fn group_by<'a, K: Ord>(
+    inputs: impl Iterator<Item = &'a InputText>,
+    key: impl Fn(&'a InputText) -> K,
+) -> Vec<Group> {
+    let mut groups: BTreeMap<K, Vec<&InputText>> = BTreeMap::new();
+    for input in inputs {
+        groups.entry(key(input)).or_default().push(input);
+    }
+    groups.into_values().map(Group::new).collect()
+}
+
+fn projects(dir: &Group) -> Vec<Group> {
+    let files: Vec<(&Path, &str)> = dir.inputs.iter().map(|input| (&*input.path, &*input.text)).collect();
+    let project = |indexes: &Vec<usize>| Group::new(indexes.iter().map(|index| &dir.inputs[*index]));
+    compose_projects(&files).iter().map(project).collect()
+}
+
+/// Puts an override such as `ci/compose.yaml` on top of the nearest default file in a directory above it.
+fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -> Group {
+    let base = project.name().ancestors().skip(2).find_map(|dir| defaults.get(dir).copied());
+    let completes = |base: &InputText| {
+        project.inputs.last().is_some_and(|top| is_compose_override(&top.text, &base.text))
+    };
+    if let Some(base) = base.filter(|base| completes(base) && !project.inputs.iter().any(completes)) {
+        project.inputs.insert(0, base.clone());
+    }
+    project
+}
+
+/// In a directory tree, the reader finds the files near a unit by itself.
+fn unit_with_configs(unit: &InputText, all: &[InputText]) -> Group {
+    let configs = all.iter().filter(|input| input.format == InputFormat::Conf && input.is_named);
+    Group { nearby_configs: configs.cloned().collect(), ..Group::new([unit]) }
+}
+
+/// The directory of the set that a configuration file may belong to. Named files are all one set.
+fn set_dir(input: &InputText) -> Option<&Path> {
+    let is_node_dir = |dir: &&Path| {
+        let name = file_name(dir);
+        let role =
+            name.trim_start_matches("redis").trim_start_matches("valkey").trim_start_matches(['-', '_']);
+        let role = role.split(['-', '_']).next().filter(|first| role.len() <= first.len() + 2);
+        name.ends_with(|c: char| c.is_ascii_digit()) || role.is_some_and(|role| NODE_WORDS.contains(&role))
+    };
+    let node_dir = input.path.ancestors().skip(1).take(2).find(is_node_dir);
+    (!input.is_named).then(|| parent(node_dir.unwrap_or(&input.path)))
+}
+
+/// Drops each group whose files another one has used. Of groups that include each other, the first is kept.
+fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) -> Vec<(Group, Stack)> {
+    let mut referenced: Vec<_> =
+        stacks.iter().map(|(group, stack)| group.referenced_files(stack, reader)).collect();
+    for index in (0..stacks.len()).rev() {
+        // Compose runs its default file by itself, even if the files beside it build on it.
+        let is_used = |path: PathBuf| {
+            let is_beside = |group: &Group| group.real_paths().any(|other| other.parent() == path.parent());
+            stacks.iter().zip(&referenced).any(|((group, _), files)| {
+                files.contains(&path) && !(is_default_compose_file(&path) && is_beside(group))
+            })
+        };
+        if stacks[index].0.real_paths().all(is_used) {
+            stacks.remove(index);
+            referenced.remove(index);
+        }
+    }
+    stacks
+}

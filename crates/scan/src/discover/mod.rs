@@ -1,0 +1,182 @@
+//! Turns the paths on the command line into specs, and into groups of files that configure servers. Nothing is checked
+//! here.
+
+mod classify;
+mod group;
+mod unread;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use cachewright_lint::fix::CanonicalReader;
+use cachewright_servers::text::code_lines;
+use strum::VariantArray;
+
+use self::classify::{FileClass, classify, is_candidate};
+pub(crate) use self::group::Group;
+pub(crate) use self::unread::UnreadFile;
+use self::unread::UnreadReason;
+use crate::files::{ConfinedReader, Excludes, FileError};
+use crate::format::{extension, file_name};
+use crate::kind::has_server_name;
+use crate::{InputFormat, Stack, UnsupportedFormat, normalize};
+
+#[derive(Default)]
+pub(crate) struct Discovery {
+    pub named_specs: Vec<PathBuf>,
+    /// Files in a directory that look like a spec or a layer.
+    pub found_specs: Vec<PathBuf>,
+    pub stacks: Vec<(Group, Stack)>,
+    pub unread: Vec<UnreadFile>,
+    /// Named files that configure no server.
+    pub skipped: Vec<PathBuf>,
+    /// Why named files could not be read.
+    pub errors: Vec<String>,
+}
+
+/// A file that a reader understands.
+#[derive(Clone)]
+struct InputText {
+    path: PathBuf,
+    real_path: PathBuf,
+    text: Rc<str>,
+    format: InputFormat,
+    /// Whether it is on the command line.
+    is_named: bool,
+}
+
+impl InputText {
+    fn new(path: &Path, text: &str, format: InputFormat, reader: &ConfinedReader) -> Self {
+        InputText {
+            path: normalize(path),
+            real_path: reader.canonical_path(path),
+            text: text.into(),
+            format,
+            is_named: false,
+        }
+    }
+}
+
+pub(crate) fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Excludes) -> Discovery {
+    let mut found = Discovery::default();
+    let (dirs, files): (Vec<_>, Vec<_>) =
+        paths.iter().map(|path| ConfinedReader::input_name(path)).partition(|path| reader.is_dir(path));
+    let files = files.into_iter().filter(|path| !excludes.contains(path));
+    let mut inputs: Vec<InputText> = files.filter_map(|path| found.add_named(reader, path)).collect();
+    for dir in dirs {
+        match found.add_dir(reader, dir, excludes) {
+            Ok(more) => inputs.extend(more),
+            Err(error) => found.errors.push(read_error(dir, &error)),
+        }
+    }
+    let mut seen = BTreeSet::new();
+    inputs.retain(|input| seen.insert(input.path.clone()));
+    found.found_specs.retain(|path| !found.named_specs.contains(path) && seen.insert(path.clone()));
+    found.read_stacks(reader, inputs);
+    found
+}
+
+impl Discovery {
+    fn add_named(&mut self, reader: &ConfinedReader, path: &Path) -> Option<InputText> {
+        let has_spec_extension = matches!(extension(path), "toml" | "json");
+        let text = match reader.read_config_input(path) {
+            Ok(text) => text,
+            // Compiling it either succeeds or reports the error as a diagnostic.
+            Err(_) if has_spec_extension => String::new(),
+            Err(error) => {
+                self.errors.push(read_error(path, &error));
+                return None;
+            }
+        };
+        if let Some(format) = InputFormat::detect(path, &text) {
+            return Some(InputText { is_named: true, ..InputText::new(path, &text, format, reader) });
+        }
+        if let Some(format) = UnsupportedFormat::detect(path, &text) {
+            self.errors.push(format!("{}: cannot read {format}; {}", path.display(), format.help(path)));
+        } else if !has_spec_extension && !path.is_file() && code_lines(&text).next().is_none() {
+            self.errors.push(format!("{} is empty: did the command before it fail?", path.display()));
+        } else if has_spec_extension || is_spec_without_extension(path, &text) {
+            self.named_specs.push(path.to_owned());
+        } else if !path.is_file()
+            || matches!(extension(path), "conf" | "acl") && has_server_name(file_name(path).as_ref())
+        {
+            self.errors.push(format!("cannot read {}: its format is not recognized", path.display()));
+        } else {
+            self.skipped.push(path.to_owned());
+        }
+        None
+    }
+
+    fn add_dir(
+        &mut self,
+        reader: &ConfinedReader,
+        dir: &Path,
+        excludes: &Excludes,
+    ) -> Result<Vec<InputText>, FileError> {
+        let entries = reader.walk(dir, excludes, is_candidate, classify)?;
+        let (mut output_dirs, mut input_dirs) = (Vec::new(), BTreeSet::new());
+        for (path, class) in &entries {
+            match class {
+                Ok(FileClass::RenderManifest) => output_dirs.push(parent(path).to_owned()),
+                Ok(FileClass::Input(format)) => _ = input_dirs.insert((*format, parent(path).to_owned())),
+                _ => {}
+            }
+        }
+        let mut inputs = Vec::new();
+        for (entry, class) in entries {
+            let path = normalize(&entry);
+            let mut unread = |reason| self.unread.push(UnreadFile { path: path.clone(), reason });
+            match class {
+                Ok(FileClass::Spec) => self.found_specs.push(path),
+                _ if output_dirs.iter().any(|dir| entry.starts_with(dir)) => {}
+                Ok(FileClass::Companion(format))
+                    if !input_dirs.contains(&(format, parent(&entry).to_owned())) => {}
+                Ok(FileClass::Input(format) | FileClass::Companion(format)) => {
+                    match reader.read_config_input(&path) {
+                        Ok(text) => inputs.push(InputText::new(&path, &text, format, reader)),
+                        Err(error) => unread(UnreadReason::Error(error)),
+                    }
+                }
+                Ok(FileClass::Unsupported(format)) => unread(UnreadReason::Unsupported(format)),
+                Err(error) => unread(UnreadReason::Error(error)),
+                Ok(FileClass::RenderManifest) => {}
+            }
+        }
+        Ok(inputs)
+    }
+
+    /// Reads one format after the other, and leaves out the files that an earlier stack has used.
+    fn read_stacks(&mut self, reader: &ConfinedReader, mut inputs: Vec<InputText>) {
+        let mut used = BTreeSet::new();
+        for format in InputFormat::VARIANTS {
+            let stacks = group::read_groups(*format, &inputs, reader);
+            for (group, stack) in &stacks {
+                used.extend(group.real_paths().chain(group.referenced_files(stack, reader)));
+            }
+            inputs.retain(|input| !used.contains(&input.real_path));
+            self.stacks.extend(stacks);
+        }
+        self.stacks.sort_by(|a, b| a.0.name().cmp(b.0.name()));
+        self.skipped.extend(inputs.into_iter().filter(|input| input.is_named).map(|input| input.path));
+        self.unread
+            .retain(|file| !self.stacks.iter().any(|(group, stack)| file.is_template_of(group, stack)));
+        self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));
+    }
+}
+
+/// Whether a pipe, or a file with an unusual name, starts like TOML or JSON.
+fn is_spec_without_extension(path: &Path, text: &str) -> bool {
+    let is_spec_key =
+        |line: &str| line.split_once('=').is_some_and(|(key, _)| ["format", "extends"].contains(&key.trim()));
+    code_lines(text).any(is_spec_key)
+        || !path.is_file() && code_lines(text).next().is_some_and(|line| line.contains(['=', '[', '{']))
+}
+
+fn parent(path: &Path) -> &Path {
+    path.parent().unwrap_or(path)
+}
+
+fn read_error(path: &Path, error: &FileError) -> String {
+    format!("cannot read {}: {error}", path.display())
+}

@@ -1,0 +1,26 @@
+//! Checks servers whose files are in memory, such as the examples on rule pages.
+
+use std::path::Path;
+
+use cachewright_lint::Compiled;
+use cachewright_lint::example::{EXAMPLE_DAY, Example, compile_example};
+use cachewright_model::spec::MemoryFiles;
+
+use crate::existing::check_stack;
+use crate::{InputFormat, Loader};
+
+/// Checks existing servers. The first file is the input; if it is a server's own file, all files are.
+pub(crate) fn check_example(files: &[(&str, &str)]) -> Compiled {
+    let format = files.first().and_then(|(path, text)| InputFormat::detect(Path::new(path), text));
+    let inputs = files.iter().take(if format == Some(InputFormat::Conf) { files.len() } else { 1 });
+    let memory = MemoryFiles::new(files);
+    let mut loader = Loader::new(&memory);
+    let servers = inputs.flat_map(|(path, text)| loader.read_input(Path::new(path), text)).collect();
+    check_stack(&loader.finish(servers), None, EXAMPLE_DAY)
+}
+
+/// Checks the example of a rule's page, which is a spec or the files of existing servers.
+pub fn check_page_example(example: &Example) -> Compiled {
+    let files = example.files();
+    if example.is_spec() { compile_example(&example.spec, &files) } else { check_example(&files) }
+}

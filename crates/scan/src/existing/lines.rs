@@ -1,0 +1,119 @@
+//! Reports the lines that a server rejects and that the model does not show, such as those that a later line overrides.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin, closest_match};
+use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
+use cachewright_servers::catalog::{Target, Version, secret_setting_names};
+use cachewright_servers::text::conf::{Arg, ConfDirective};
+use cachewright_servers::value::ValueError;
+
+use super::server::ServerCheck;
+use crate::ConfigKind;
+
+impl ServerCheck<'_> {
+    pub(super) fn report_rejected_lines(&self, target: &Target, diagnostics: &mut Diagnostics) {
+        match self.server.kind {
+            ConfigKind::Server => self.validate_docs(ServerMode::Server, target, diagnostics),
+            ConfigKind::Sentinel => self.validate_docs(ServerMode::Sentinel, target, diagnostics),
+            ConfigKind::Acl | ConfigKind::Memcached => {}
+        }
+        diagnostics.extend(self.users_and_acl_file());
+        // Since 7.0, a duplicate user is an error (verified on 7.0.15). 6.x uses the last line.
+        if target.versions.first >= Version::new(7, 0, 0) {
+            diagnostics.extend(self.server.users_declared_twice().map(|(span, name)| {
+                Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
+            }));
+        }
+    }
+
+    fn validate_docs(&self, mode: ServerMode, target: &Target, diagnostics: &mut Diagnostics) {
+        let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+        let reported: BTreeSet<Span> = errors.filter_map(|error| self.line_of(error)).collect();
+        // Each file is validated alone, but these lines may be in another one. If they are missing, that is one mistake.
+        let mut primaries: BTreeSet<&[u8]> =
+            self.sentinel_args("monitor").map(|name| name.value.as_slice()).collect();
+        let mut accepts_names = self.is_unknown("sentinel resolve-hostnames")
+            || self.sentinel_args("resolve-hostnames").any(|flag| flag.value.eq_ignore_ascii_case(b"yes"));
+        let mut may_be_sentinel = self.is_everything_unknown();
+        for (source, doc) in &self.server.docs {
+            for verdict in validate_conf(doc, target, mode).lines {
+                let Some(problem) = &verdict.problem else { continue };
+                let (span, line) =
+                    (Sources::span(*source, verdict.span.range()), doc.directive(verdict.line - 1));
+                let is_mistake = match problem {
+                    LineError::NoSuchPrimary => {
+                        let name = line.and_then(|line| line.args.get(1));
+                        !self.is_unknown("sentinel monitor")
+                            && name.is_some_and(|name| primaries.insert(&name.value))
+                    }
+                    LineError::InvalidValue(ValueError::NotAnAddress) => {
+                        !std::mem::replace(&mut accepts_names, true)
+                    }
+                    LineError::InvalidValue(ValueError::SentinelOnly) => {
+                        !std::mem::replace(&mut may_be_sentinel, true)
+                    }
+                    // The catalog does not have the `SENTINEL` command.
+                    LineError::InvalidAclRule(_) if mode == ServerMode::Sentinel => {
+                        !self.sources.slice(span).to_ascii_lowercase().contains("sentinel")
+                    }
+                    _ => true,
+                };
+                if is_mistake && !reported.contains(&self.sources.line_span(span)) {
+                    diagnostics.push(diagnose(problem, span, line));
+                }
+            }
+        }
+    }
+
+    /// The first argument of each `sentinel NAME` line.
+    fn sentinel_args(&self, name: &'static str) -> impl Iterator<Item = &Arg> {
+        self.server.sentinel_lines(name).filter_map(|(_, args)| args.first())
+    }
+
+    fn users_and_acl_file(&self) -> Option<Diagnostic> {
+        let last = |name| {
+            let (source, line) = self.server.last_line(&[name])?;
+            (!line.args.first()?.value.is_empty()).then(|| Sources::span(source, line.name.span.range()))
+        };
+        let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
+        Some(
+            Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, last("aclfile")?, title)
+                .related(last("user")?, "a user is declared here")
+                .help("move the `user` lines into the ACL file"),
+        )
+    }
+}
+
+fn diagnose(problem: &LineError, span: Span, line: Option<&ConfDirective>) -> Diagnostic {
+    let rule = match problem {
+        LineError::Syntax(_) => builtin::SYNTAX,
+        LineError::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
+        LineError::UserSyntax(_) | LineError::InvalidAclRule(_) => builtin::INVALID_ACL,
+        _ => builtin::INVALID_VALUE,
+    };
+    if rule == builtin::UNKNOWN_DIRECTIVE && line.is_some_and(|line| line.name.value.contains(&b'=')) {
+        return Diagnostic::new(rule, span, "the server does not accept `=` between a name and its value")
+            .help("write them as two words");
+    }
+    if let (LineError::UnknownDirective(_), Some(line)) = (problem, line)
+        && let Some(name) = closest_match(&line.lowercase_name(), secret_setting_names())
+    {
+        return Diagnostic::new(rule, span, problem.to_string()).help(format!("did you mean `{name}`?"));
+    }
+    let (LineError::InvalidValue(reason), Some(line)) = (problem, line) else {
+        return Diagnostic::new(rule, span, problem.to_string());
+    };
+    let diagnostic =
+        Diagnostic::new(rule, span, format!("wrong value for `{}`: {reason}", line.setting_name()));
+    match reason {
+        ValueError::NotAnAddress => {
+            let args = vec!["resolve-hostnames".to_owned(), "yes".to_owned()];
+            diagnostic.suggest("allow host names", "sentinel", Literal::Lines(vec![args]))
+        }
+        ValueError::SentinelOnly => {
+            diagnostic.help("start the server with `--sentinel`, or remove the `sentinel` lines")
+        }
+        _ => diagnostic,
+    }
+}

@@ -1,0 +1,177 @@
+//! Keeps rules from judging the parts of a server that are unknown, and reports those parts.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cachewright_diagnostic::{Diagnostic, Help, Provenance, Span, builtin};
+use cachewright_lint::CheckedServer;
+use cachewright_model::{Model, Settings, Topology, Unknown, UnknownScope};
+use cachewright_servers::catalog;
+use cachewright_servers::catalog::{Target, memcached, sentinel};
+use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
+
+use super::release::Certainty;
+use super::server::{ServerCheck, ServerResult};
+use crate::ConfigKind;
+
+/// In `invalid_settings`, the name of the whole table.
+pub(super) const ALL_SETTINGS: &str = "config";
+/// More reasons than this make a finding hard to read.
+const MAX_REASONS: usize = 5;
+
+/// The one `partly-checked` finding of a declaration.
+pub(super) fn diagnostic(server: &CheckedServer) -> Option<Diagnostic> {
+    let mut seen = BTreeSet::new();
+    let reasons: Vec<&Unknown> =
+        server.unknowns.iter().filter(|unknown| seen.insert(&unknown.reason)).collect();
+    let (first, others) = reasons[..reasons.len().min(MAX_REASONS)].split_first()?;
+    let extent = if server.is_fork { "not" } else { "only partly" };
+    let title = format!("`{}` is {extent} checked: {}", server.name.value, first.reason);
+    let mut diagnostic = Diagnostic::new(builtin::PARTLY_CHECKED, first.span, title).owned_by(&server.name);
+    for other in others {
+        diagnostic = if other.span == first.span {
+            diagnostic.note(&other.reason)
+        } else {
+            diagnostic.related(other.span, &other.reason)
+        };
+    }
+    if reasons.len() > MAX_REASONS {
+        diagnostic = diagnostic.note(format!("{MAX_REASONS} of {} reasons are shown", reasons.len()));
+    }
+    let advice = reasons.iter().take(MAX_REASONS).filter_map(|unknown| unknown.help.as_ref());
+    diagnostic.help.extend(advice.filter(|help| seen.insert(help)).map(Help::from));
+    Some(diagnostic.help("to accept this, put `# cachewright: ignore[partly-checked]` on the line above"))
+}
+
+impl ServerCheck<'_> {
+    pub(super) fn has_unknown(&self, scope: &UnknownScope) -> bool {
+        self.unknown_scopes.contains(scope)
+    }
+
+    pub(super) fn is_everything_unknown(&self) -> bool {
+        self.has_unknown(&UnknownScope::AnySetting) || self.has_unknown(&UnknownScope::AnyLine)
+    }
+
+    pub(super) fn is_unknown(&self, setting: &str) -> bool {
+        self.is_everything_unknown() || self.has_unknown(&UnknownScope::Setting(setting.to_owned()))
+    }
+
+    /// Removes the findings about single lines that an unknown value, edit or release could explain.
+    pub(super) fn drop_uncertain_errors(&self, target: &Target, result: &mut ServerResult) {
+        let ServerResult { diagnostics, unknowns, choice, .. } = result;
+        let only_typos =
+            self.has_unknown(&UnknownScope::AnyLine) || choice.certainty == Certainty::Substitute;
+        diagnostics.retain_mut(|diagnostic| {
+            let Some(span) = diagnostic.span() else { return true };
+            if self.depends_on_unknown(diagnostic, span) || (only_typos && !self.is_typo(diagnostic, span)) {
+                return false;
+            }
+            let unknown = |reason| Unknown::new(UnknownScope::Setting(self.setting_at(span)), span, reason);
+            if self.has_bare_placeholder(diagnostic, span) {
+                unknowns.push(
+                    unknown("this looks like a placeholder".to_owned())
+                        .help("fill in the template, and check the result"),
+                );
+            } else if target.is_newer_than_catalog()
+                && !diagnostic.rule.is_lint()
+                && diagnostic.rule != builtin::SYNTAX
+            {
+                let reason =
+                    format!("no known version accepts this, but {} is newer than those", choice.release);
+                unknowns.push(unknown(reason).help("check the spelling, or update cachewright"));
+            } else {
+                return true;
+            }
+            false
+        });
+    }
+
+    /// Whether a file that is checked alone has a value such as `REDIS_PORT`, which some script probably replaces.
+    fn has_bare_placeholder(&self, diagnostic: &Diagnostic, span: Span) -> bool {
+        let is_placeholder = |word: &str| {
+            word.contains('_') && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+        };
+        self.server.runtime.is_none()
+            && [builtin::INVALID_VALUE, builtin::REINTERPRETED_VALUE].contains(&diagnostic.rule)
+            && diagnostic.fix.is_none()
+            && self.sources.slice(span).split_whitespace().any(is_placeholder)
+    }
+
+    fn depends_on_unknown(&self, diagnostic: &Diagnostic, span: Span) -> bool {
+        let has_placeholder = |span| self.sources.mapped(span).has(Provenance::Unknown);
+        if [builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE].contains(&diagnostic.rule) {
+            has_placeholder(span)
+        } else if diagnostic.rule == builtin::CONTRADICTORY_SETTINGS {
+            self.server.kind == ConfigKind::Memcached && self.is_everything_unknown()
+        } else {
+            has_placeholder(span) || self.has_unknown(&UnknownScope::Setting(self.setting_at(span)))
+        }
+    }
+
+    /// Whether a word is close to a valid one, and does not look like a placeholder that a script replaces.
+    fn is_typo(&self, diagnostic: &Diagnostic, span: Span) -> bool {
+        [builtin::UNKNOWN_DIRECTIVE, builtin::INVALID_VALUE].contains(&diagnostic.rule)
+            && diagnostic.fix.is_some()
+            && self.sources.slice(span).bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    }
+
+    fn setting_at(&self, span: Span) -> String {
+        let doc = ConfDoc::parse(self.sources.line(span));
+        doc.directive(0).map(ConfDirective::setting_name).unwrap_or_default()
+    }
+
+    /// Treats unknown settings like invalid ones, which rules already skip.
+    pub(super) fn without_unknowns(&self, mut model: Model, target: &Target) -> Model {
+        let names = self.unknown_names(target);
+        let remove = |settings: &mut Settings| {
+            for name in &names {
+                settings.remove(name);
+            }
+        };
+        for deployment in &mut model.deployments {
+            deployment.invalid_settings.extend(names.iter().cloned());
+            remove(Arc::make_mut(&mut deployment.shared_settings));
+            if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
+                // A sentinel's file says nothing about the settings of its primaries.
+                deployment.invalid_settings.insert(ALL_SETTINGS.to_owned());
+                remove(&mut monitor.settings);
+            }
+        }
+        for set in &mut model.sentinels {
+            set.invalid_settings.extend(names.iter().cloned());
+            remove(Arc::make_mut(&mut set.shared_settings));
+            remove(&mut set.global_directives);
+        }
+        for deployment in &mut model.memcached {
+            deployment.invalid_settings.extend(names.iter().cloned());
+            deployment.nodes.iter_mut().for_each(|node| remove(&mut node.overrides));
+        }
+        if let Some(runtime) = &mut model.runtime {
+            runtime.is_managed |= self.has_unknown(&UnknownScope::Runtime);
+        }
+        model
+    }
+
+    /// The unknown settings, by their names in the model.
+    fn unknown_names(&self, target: &Target) -> Vec<String> {
+        let mut names = Vec::new();
+        for scope in &self.unknown_scopes {
+            if let UnknownScope::Setting(name) = scope {
+                names.push(name.trim_start_matches("sentinel "));
+            }
+        }
+        if self.is_everything_unknown() {
+            names.push(ALL_SETTINGS);
+            names.extend(catalog::directives(target).iter().map(|directive| directive.name));
+            match self.server.kind {
+                ConfigKind::Sentinel => {
+                    names.extend(sentinel::directives(target).iter().map(|directive| directive.name));
+                }
+                ConfigKind::Memcached => names.extend(memcached::options().iter().map(|option| option.name)),
+                ConfigKind::Server | ConfigKind::Acl => {}
+            }
+        }
+        let canonical = |name| Some(catalog::directive(target, name)?.at(target.versions.last)?.name);
+        names.into_iter().map(|name| canonical(name).unwrap_or(name).to_owned()).collect()
+    }
+}

@@ -1,0 +1,131 @@
+//! Checks the servers of a stack together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Level, Needs, Rule, RuleGroup, Sources, Span, Spanned, builtin,
+};
+use cachewright_lint::rules::{endless_failover, hasty_failover, maxmemory_too_small, too_few_masters};
+use cachewright_lint::{apply_lints, check_where};
+use cachewright_model::Model;
+use cachewright_model::peers::{Address, Peer, Peers};
+use cachewright_model::spec::Date;
+use cachewright_model::users::password_hash;
+
+use super::{Copies, declared_replicas};
+use crate::{ExistingServer, Stack};
+
+/// Rules compare servers in pairs. Identical pods count once.
+const MAX_PEERS: usize = 250;
+
+/// Adds the findings of the topology rules to those of the single servers.
+pub(super) fn check_together(stack: &Stack, checked: &[Copies], today: Date, diagnostics: &mut Diagnostics) {
+    if let Some(excess) = checked.get(MAX_PEERS) {
+        let title =
+            format!("the servers were not checked together: the limit is {MAX_PEERS} different servers");
+        let span = stack.servers[excess.indexes[0]].declaration.span;
+        return diagnostics
+            .push(Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help("check fewer files at once"));
+    }
+    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else { return };
+    let model =
+        Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect()).into_model(base);
+    let mut found = check_where(&model, applies);
+    apply_lints(&model, today, &mut found);
+    found.sort();
+    drop_overlaps(&stack.sources, &mut found, diagnostics);
+    diagnostics.extend(merge_copied_lines(&stack.sources, found));
+}
+
+fn applies(rule: &Rule) -> bool {
+    let finds_more_with_roles = [endless_failover::RULE, hasty_failover::RULE, maxmemory_too_small::RULE];
+    // Shards are assigned at run time.
+    (rule.needs == Needs::Topology && rule != too_few_masters::RULE) || finds_more_with_roles.contains(&rule)
+}
+
+fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
+    let server = &stack.servers[indexes[0]];
+    let siblings = stack.servers.iter().filter(|other| other.declaration.span == server.declaration.span);
+    let sentinel = result.known_sentinel.as_ref();
+    let is_known = |name| {
+        sentinel.is_some_and(|model: &Model| {
+            model.sentinels.iter().all(|set| !set.invalid_settings.contains(name))
+        })
+    };
+    let id = server
+        .sentinel_lines("myid")
+        .last()
+        .filter(|_| is_known("myid"))
+        .and_then(|(span, args)| Some(Spanned::new(args.first()?.to_string_lossy().into_owned(), span)));
+    let hash = |span: &Span| Some((*span, hash_at(&stack.sources, *span)?));
+    Some(Peer {
+        name: result.row(server).name,
+        copies: if siblings.count() == indexes.len() {
+            declared_replicas(server).max(indexes.len())
+        } else {
+            indexes.len()
+        },
+        addresses: indexes.iter().flat_map(|index| stack.servers[*index].addresses.clone()).collect(),
+        runtime: server.runtime.clone(),
+        deployment: result.known_config.clone().filter(|config| config.nodes.len() == 1)?,
+        sentinel: sentinel.cloned(),
+        monitored: if is_known("monitor") { monitored(server) } else { BTreeMap::new() },
+        sentinel_id: id,
+        password_hashes: result.password_spans.iter().filter_map(hash).collect(),
+    })
+}
+
+fn monitored(server: &ExistingServer) -> BTreeMap<String, Spanned<Address>> {
+    let primaries = server.sentinel_lines("monitor").filter_map(|(span, args)| {
+        let [name, host, port, _] = args else { return None };
+        let address =
+            Address { host: host.to_string_lossy().into_owned(), port: port.to_string_lossy().parse().ok()? };
+        Some((name.to_string_lossy().into_owned(), Spanned::new(address, span)))
+    });
+    primaries.collect()
+}
+
+/// The hash of the password in an argument or an ACL rule. `None` if it may be a placeholder or has escapes.
+fn hash_at(sources: &Sources, span: Span) -> Option<String> {
+    const HASH_DIGITS: usize = 64;
+    let text = sources.slice(span).trim_matches(['"', '\'']).trim_start_matches('>');
+    match text.strip_prefix('#').filter(|hash| hash.len() == HASH_DIGITS) {
+        Some(hash) => Some(hash.to_owned()),
+        None => (!text.contains(['$', '{', '<', '\\'])).then(|| password_hash(text.as_bytes())),
+    }
+}
+
+/// Where a server's own finding and one about its peers have the same cause, keeps one of them.
+fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diagnostics) {
+    let line = |diagnostic: &Diagnostic| diagnostic.span().map(|span| sources.line_span(span));
+    let is_error = |diagnostic: &&Diagnostic| diagnostic.level == Level::Error;
+    let is_about_access = |diagnostic: &Diagnostic| {
+        diagnostic.rule.group == RuleGroup::Acl
+            || diagnostic.span().is_some_and(|span| matches!(sources.slice(span), "bind" | "protected-mode"))
+    };
+    let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.level, diagnostic.span());
+    let reported: BTreeSet<_> = alone.iter().map(key).collect();
+    let broken: BTreeSet<_> = alone.iter().filter(is_error).map(line).collect();
+    together
+        .retain_mut(|diagnostic| !reported.contains(&key(diagnostic)) && !broken.contains(&line(diagnostic)));
+    let explained: BTreeSet<_> = together.iter().filter(is_error).map(line).collect();
+    alone.retain_mut(|diagnostic| !(is_about_access(diagnostic) && explained.contains(&line(diagnostic))));
+}
+
+/// The files of a replica set are mostly copies of each other. A wrong line in all of them is one mistake.
+fn merge_copied_lines(sources: &Sources, diagnostics: Diagnostics) -> impl Iterator<Item = Diagnostic> {
+    let mut merged: BTreeMap<_, (Diagnostic, BTreeSet<Span>)> = BTreeMap::new();
+    for mut diagnostic in diagnostics {
+        let Some(span) = diagnostic.span() else { continue };
+        diagnostic.related.retain(|related| related.span.start < related.span.end);
+        // A file's declaration is the empty span at its start, and says nothing about its first line.
+        let text = if span.start < span.end { sources.line(span) } else { &sources.get(span.source).name };
+        let key = (diagnostic.rule, diagnostic.level, text);
+        let written = sources.resolve(span);
+        let (first, seen) = merged.entry(key).or_insert_with(|| (diagnostic, BTreeSet::from([written])));
+        if seen.insert(written) {
+            first.notes.push(format!("the same holds for {}", sources.locate(span)));
+        }
+    }
+    merged.into_values().map(|(diagnostic, _)| diagnostic)
+}

@@ -1,0 +1,207 @@
+//! Chooses the release that a server is checked against.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Level, Sources, builtin};
+use cachewright_lint::rules::exposed_version;
+use cachewright_model::spec::Date;
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
+
+use super::server::{ServerCheck, ServerResult};
+use crate::{ConfigKind, ExistingServer};
+
+#[derive(Clone, Copy)]
+pub(super) struct ReleaseChoice {
+    pub release: Release,
+    pub certainty: Certainty,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Certainty {
+    /// From an image tag or `--version`.
+    Stated,
+    /// Nothing names a version, so a current one is meant.
+    Assumed,
+    /// A variable or a custom image hides it.
+    Unknown,
+    /// It stands in for a release that is not in the catalog.
+    Substitute,
+}
+
+/// The release in a server's image tag, or else `requested` if that can mean this server.
+pub fn stated_release(server: &ExistingServer, requested: Option<Release>) -> Option<Release> {
+    if let Some(tag) = server.release {
+        return Some(tag.value);
+    }
+    let requested = requested?;
+    // `--version` defaults to Redis, so a bare number can mean another engine.
+    let as_engine =
+        |engine| Some(Release { engine, ..requested }).filter(|release| minor(*release).is_some());
+    let memcached =
+        as_engine(Engine::Memcached).or((requested.engine == Engine::Memcached).then_some(requested));
+    match (server.kind, server.engine) {
+        (ConfigKind::Memcached, _) => memcached,
+        _ if memcached.is_some() => None,
+        (_, Some(Engine::Valkey)) if requested.engine == Engine::Redis => as_engine(Engine::Valkey),
+        _ => Some(requested),
+    }
+}
+
+/// The target for the stated release, or else for the most likely minor version with the fewest errors.
+pub(crate) fn target_for_import(
+    sources: &Sources,
+    server: &ExistingServer,
+    requested: Option<Release>,
+    today: Date,
+) -> Result<Target, String> {
+    let check = ServerCheck::new(sources, server, today);
+    let release = stated_release(server, requested).unwrap_or_else(|| {
+        let best = check.run_best(&Candidates::new(server).all(), Certainty::Assumed).choice.release;
+        minor(best).map_or(best, |minor| Release { versions: minor.range, ..best })
+    });
+    unsupported_error(release, server).map_or_else(|| Ok(check.target(release)), |error| Err(error.title))
+}
+
+fn minor(release: Release) -> Option<&'static MinorVersion> {
+    supported_minors(release.engine).iter().find(|minor| minor.range.contains(release.versions.first))
+}
+
+/// For a release that is too old, or between two supported ones: the next supported one.
+fn substitute(release: Release) -> Option<Release> {
+    let next =
+        supported_minors(release.engine).iter().find(|minor| minor.range.last >= release.versions.first)?;
+    (next.range.first > release.versions.first).then_some(Release { versions: next.range, ..release })
+}
+
+/// Narrows a minor version to what a floating tag such as `7.0` runs.
+fn newest_patches(release: Release) -> Release {
+    match minor(release).filter(|minor| minor.range == release.versions) {
+        Some(minor) => {
+            Release { versions: VersionRange { first: minor.last_known, ..minor.range }, ..release }
+        }
+        None => release,
+    }
+}
+
+/// The error for a release that the user asked for, if the catalog cannot describe it.
+pub(super) fn unsupported_error(release: Release, server: &ExistingServer) -> Option<Diagnostic> {
+    substitute(release)?;
+    let known: Vec<String> =
+        supported_minors(release.engine).iter().map(|minor| minor.range.to_string()).collect();
+    let title = format!("{release} is not supported");
+    let diagnostic = Diagnostic::new(builtin::UNSUPPORTED_VERSION, server.declaration.span, title);
+    Some(diagnostic.help(format!("the supported versions are {}", known.join(", "))))
+}
+
+/// The releases that a server may run, the most likely first.
+struct Candidates {
+    /// For each engine, the newest release that was measured on a real server, and later ones.
+    current: Vec<Release>,
+    older: Vec<Release>,
+}
+
+impl Candidates {
+    fn new(server: &ExistingServer) -> Self {
+        let engines = match (server.kind, server.engine) {
+            (ConfigKind::Memcached, _) => vec![Engine::Memcached],
+            (_, Some(engine)) => vec![engine],
+            _ if server.name().contains("valkey") => vec![Engine::Valkey, Engine::Redis],
+            _ => vec![Engine::Redis, Engine::Valkey],
+        };
+        let mut candidates = Candidates { current: Vec::new(), older: Vec::new() };
+        for engine in engines {
+            let minors = supported_minors(engine);
+            let measured = minors.iter().rposition(|minor| !minor.measured.is_empty()).unwrap_or(0);
+            let release = |minor: &MinorVersion| Release { engine, versions: minor.range };
+            candidates.current.extend(minors[measured..].iter().map(release));
+            candidates.older.extend(minors[..measured].iter().rev().map(release));
+        }
+        candidates
+    }
+
+    fn all(self) -> Vec<Release> {
+        [self.current, self.older].concat()
+    }
+}
+
+impl ServerCheck<'_> {
+    /// Checks the server against its own release, else the requested one, else a current one.
+    pub(super) fn run_with_default(&self, requested: Option<Release>) -> ServerResult {
+        let stated = |release| self.run(ReleaseChoice { release, certainty: Certainty::Stated });
+        match (self.server.release, stated_release(self.server, requested)) {
+            (Some(tag), _) => {
+                let Some(release) = substitute(tag.value) else { return stated(newest_patches(tag.value)) };
+                let choice =
+                    ReleaseChoice { release: newest_patches(release), certainty: Certainty::Substitute };
+                let mut result = self.run(choice);
+                let reason = format!("cachewright does not know {}, and checked it as {release}", tag.value);
+                let unknown = Unknown::new(UnknownScope::Version, tag.span, reason);
+                result.unknowns.push(unknown);
+                if self.server.kind != ConfigKind::Sentinel {
+                    result.diagnostics.extend(exposed_version::check_release(
+                        tag.value,
+                        tag.span,
+                        true,
+                        |_| false,
+                    ));
+                }
+                result.choice.release = tag.value;
+                result
+            }
+            (None, Some(release)) => {
+                let mut result = stated(release);
+                result.unknowns.retain(|unknown| unknown.scope != UnknownScope::Version);
+                result
+            }
+            (None, None) if self.has_unknown(&UnknownScope::Version) => {
+                self.run_best(&Candidates::new(self.server).all(), Certainty::Unknown)
+            }
+            (None, None) => self.run_current(),
+        }
+    }
+
+    /// If an older release accepts a line, its error names that release. In a file that may be outdated, it is unknown.
+    fn run_current(&self) -> ServerResult {
+        let Candidates { current, older } = Candidates::new(self.server);
+        let mut result = self.run_best(&current, Certainty::Assumed);
+        if result.error_count() == 0 || older.is_empty() {
+            return result;
+        }
+        let old = self.run_best(&older, Certainty::Assumed);
+        let (assumed, release) = (result.choice.release, old.choice.release);
+        let note = format!(
+            "no version is given, so {assumed} is assumed; {release} accepts this (`--version {}-{}`)",
+            release.engine, release.versions
+        );
+        let old_errors = old.diagnostics.iter().filter(|diagnostic| diagnostic.level == Level::Error);
+        let old_lines: BTreeSet<_> = old_errors.filter_map(|error| self.line_of(error)).collect();
+        result.diagnostics.retain_mut(|diagnostic| {
+            let line = self
+                .line_of(diagnostic)
+                .filter(|line| !diagnostic.rule.is_lint() && !old_lines.contains(line));
+            let Some(line) = line else { return true };
+            if self.server.may_be_outdated && diagnostic.level == Level::Error {
+                let reason = format!("{release} accepts this line, but {assumed} does not start with it");
+                let unknown = Unknown::new(UnknownScope::Version, line, reason);
+                result
+                    .unknowns
+                    .push(unknown.help("pass `--version`, or check this file alone to see the error"));
+                return false;
+            }
+            diagnostic.notes.push(note.clone());
+            true
+        });
+        result
+    }
+
+    /// The result for the first of the releases with the fewest errors. There must be at least one.
+    fn run_best(&self, releases: &[Release], certainty: Certainty) -> ServerResult {
+        let run =
+            |release: &Release| self.run(ReleaseChoice { release: newest_patches(*release), certainty });
+        releases[1..].iter().fold(run(&releases[0]), |best, release| match best.error_count() {
+            0 => best,
+            _ => std::cmp::min_by_key(best, run(release), ServerResult::error_count),
+        })
+    }
+}

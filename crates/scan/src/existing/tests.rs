@@ -1,0 +1,205 @@
+use cachewright_diagnostic::Rule;
+use cachewright_lint::example::Example;
+
+use crate::example::check_example;
+
+/// Each finding as `RULE FILE:LINE`, separated by commas.
+fn findings(files: &[(&str, &str)]) -> String {
+    let checked = check_example(files);
+    let describe = |diagnostic: &cachewright_diagnostic::Diagnostic| {
+        let position = checked.sources.locate(diagnostic.span().unwrap());
+        format!("{} {}:{}", diagnostic.rule.name, position.file, position.start.line)
+    };
+    checked.diagnostics.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn one_mistake_in_a_replica_set_gives_one_finding() {
+    let server = |n| {
+        let role = if n == 1 { "" } else { "replicaof 10.0.0.1 6379\n" };
+        (format!("n{n}/redis.conf"), format!("bind 10.0.0.{n}\nrequirepass a\nmasterauth a\nhz 10\n{role}"))
+    };
+    let sentinel = |n| {
+        (
+            format!("n{n}/sentinel.conf"),
+            "sentinel monitor m 10.0.0.1 6379 2\nsentinel auth-pass m a\nrequirepass s\n".to_owned(),
+        )
+    };
+    let working: Vec<_> = (1..=3).flat_map(|n| [server(n), sentinel(n)]).collect();
+    for (edited_files, old, new, expected) in [
+        ("", "", "", ""),
+        ("n2", "masterauth a", "", "peers-locked-out n2/redis.conf:5"),
+        ("n1", "masterauth a", "", "peers-locked-out n1/redis.conf:1"),
+        ("n2", "masterauth a", "masterauth b", "peers-locked-out n2/redis.conf:3"),
+        ("n2", "masterauth a", "masterauth ${OTHER}", ""),
+        ("n2", "masterauth a", "include /missing.conf", "partly-checked n2/redis.conf:3"),
+        ("n2", "hz 10", "masteruser nobody", "peers-lack-rights n2/redis.conf:4"),
+        ("", "sentinel auth-pass m a", "", "peers-locked-out n1/sentinel.conf:1"),
+        ("n3", "auth-pass m a", "auth-pass m b", "peers-locked-out n3/sentinel.conf:2"),
+        ("", "requirepass s", "user default off", "peers-locked-out n1/sentinel.conf:1"),
+        ("", "requirepass s", "requirepass s\nuser u on >p +sentinel|masters", ""),
+        ("", "6379 2", "6379 4", "impossible-quorum n1/sentinel.conf:1"),
+        ("", "6379 2", "6379 1", "quorum-of-one n1/sentinel.conf:1"),
+        ("n2", "6379 2", "6379 3", "sentinels-disagree n2/sentinel.conf:1"),
+        ("n2", "m 10.0.0.1", "m 10.0.0.9", "sentinels-disagree n2/sentinel.conf:1"),
+        ("n2", "m 10.0.0.1", "m 10.0.0.2", "wrong-primary n2/sentinel.conf:1"),
+        ("n2/redis", "6379", "6380", "wrong-primary n2/redis.conf:5"),
+        ("", "hz 10", "rename-command CONFIG x\nrename-command KEYS y", "renamed-for-peers n1/redis.conf:4"),
+        ("", "hz 10", "min-replicas-to-write 3", "impossible-writes n1/redis.conf:4"),
+        ("n3", "bind 10.0.0.3", "bind 10.0.0.2", "port-clash n3/redis.conf:1"),
+        ("n3", "bind 10.0.0.3", "bind 10.0.0.1\nport 6380", "replica-placement n3/redis.conf:1"),
+        (
+            "n1",
+            "hz 10",
+            "replicaof 10.0.0.2 6379",
+            "wrong-primary n1/redis.conf:4, wrong-primary n1/sentinel.conf:1",
+        ),
+        (
+            "n1",
+            "hz 10",
+            "tls-port 1\ntls-cert-file /a\ntls-key-file /b\ntls-ca-cert-file /c",
+            "plain-links n2/redis.conf:5",
+        ),
+        ("", "hz 10", "dir /srv\npidfile /run/a", ""),
+        ("n2", "hz 10", "maxmemory 1gb", "unequal-maxmemory n2/redis.conf:4"),
+    ] {
+        let edit = |(path, text): &(String, String)| {
+            if path.contains(edited_files) { text.replace(old, new) } else { text.clone() }
+        };
+        let texts: Vec<String> = working.iter().map(edit).collect();
+        let files: Vec<_> = working.iter().zip(&texts).map(|((path, _), text)| (&**path, &**text)).collect();
+        assert_eq!(findings(&files), expected, "{old} -> {new}");
+    }
+}
+
+#[test]
+fn templates_and_variants_are_not_counted_or_compared() {
+    let primary = ("redis.conf", "bind 127.0.0.1\nmin-replicas-to-write 1\n");
+    let production = ("sentinel-prod.conf", "sentinel monitor m 127.0.0.1 6379 2\n");
+    let development = ("sentinel-dev.conf", "sentinel monitor m 127.0.0.1 6379 1\n");
+    assert_eq!(findings(&[primary, production]), "");
+    assert_eq!(findings(&[primary, production, development]), "");
+}
+
+#[test]
+fn only_certain_errors_are_reported() {
+    for (text, expected) in [
+        ("tls-port 1\n", "incomplete-tls a.conf:1"),
+        ("tls-port 1\ninclude /missing.conf\n", "partly-checked a.conf:2"),
+        ("hz many\ninclude /missing.conf\n", "invalid-value a.conf:1, partly-checked a.conf:2"),
+        ("cluster-enabled yes\nreplicaof other 1\n", "contradictory-settings a.conf:2"),
+        ("user default on #${HASH} ~* &* +@all\n", ""),
+        ("requirepass a\naclfile /missing.acl\n", "partly-checked a.conf:2"),
+        ("port REDIS_PORT\n", "partly-checked a.conf:1"),
+        // Redis 6.0 accepts these.
+        ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
+        ("sentinel monitor m host 1 2\nsentinel parallel-syncs m 1\n", "invalid-value a.conf:1"),
+    ] {
+        assert_eq!(findings(&[("a.conf", text)]), expected, "{text}");
+    }
+}
+
+#[test]
+fn an_image_is_only_judged_by_what_is_known() {
+    for (image, command, expected) in [
+        ("redis:7.2", "--maxmemory ${LIMIT:?}", "partly-checked compose.yaml:4"),
+        ("redis:7.2", "--requirepass ${WORD:?} --replica-announce-ip ${IP:?}", ""),
+        ("redis:7.2", "--replicaof localhost 6380", "wrong-primary compose.yaml:4"),
+        ("redis:7.0", "--hz 10", "exposed-version compose.yaml:3"),
+        ("redis:5", "--hz 10", "exposed-version compose.yaml:3, partly-checked compose.yaml:3"),
+        ("redis:99.0", "--new-setting 1", "partly-checked compose.yaml:4"),
+        ("redis:8.2", "--maxmemroy 1gb", "unknown-directive compose.yaml:4"),
+        ("memcached:1.6", "-m 256M", ""),
+    ] {
+        let text = format!("services:\n  kv:\n    image: {image}\n    command: {command}\n");
+        assert_eq!(findings(&[("compose.yaml", &text)]), expected, "{image} {command}");
+    }
+}
+
+#[test]
+fn files_are_only_shared_on_one_machine() {
+    for (line, role, expected) in [
+        ("dir /srv", "replicaof 127.0.0.1 6379", "shared-data-dir b.conf:2"),
+        ("pidfile /run/a", "replicaof 127.0.0.1 6379", "shared-file b.conf:2"),
+        ("dir ./", "replicaof 127.0.0.1 6379", ""),
+        ("dir /srv", "", ""),
+    ] {
+        let first = format!("bind 127.0.0.1\n{line}\n");
+        let second = format!("{first}port 6380\n{role}\n");
+        assert_eq!(findings(&[("a.conf", &first), ("b.conf", &second)]), expected, "{line} {role}");
+    }
+}
+
+#[test]
+fn sentinels_that_bind_one_address_fail_together() {
+    let sentinel = |host, port| {
+        format!("bind 10.0.0.{host}\nport {port}\nrequirepass s\nsentinel monitor m 10.0.0.1 6379 2\n")
+    };
+    for host in [1, 3] {
+        let found = findings(&[
+            ("r1.conf", "bind 10.0.0.1\n"),
+            ("r2.conf", "bind 10.0.0.2\nreplicaof 10.0.0.1 6379\n"),
+            ("s1.conf", &sentinel(1, 26379)),
+            ("s2.conf", &sentinel(2, 26379)),
+            ("s3.conf", &sentinel(host, 26380)),
+        ]);
+        assert_eq!(found.contains("majority-in-one-place"), host == 1, "{found}");
+    }
+}
+
+#[test]
+fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
+    for (image, keys, expected) in [
+        ("redis:7.4", "ports: ['127.0.0.1:6379:6379', '10.0.0.1:6379:6379']", ""),
+        ("redis:7.4", "network_mode: host", "open-server"),
+        ("redis:7.4", "network_mode: host, command: --bind 127.0.0.1", ""),
+        ("redis:7.4", "ports: [6379], environment: [REDIS_PASSWORD=x]", "open-server"),
+        ("redis:7.4", "environment: [REDIS_PASSWORD=x]", "ignored-variable"),
+        ("redis:7.4", "environment: [REDIS_PASSWORD=x], command: --requirepass x", ""),
+        ("redis:7.4", "ports: [6379], mem_limit: 1g, command: /unread.sh", "partly-checked"),
+        ("redis:7.4", "command: --bind 127.0.0.1 --unixsocket /tmp/s", ""),
+        ("redis:7.4", "command: sh -c 'redis-server --daemonize yes; sleep infinity'", ""),
+        ("redis:7.4", "command: sh -c redis-server, volumes: [./d:/data]", "swallowed-sigterm"),
+        ("redis:7.4-alpine", "command: sh -c redis-server, volumes: [./d:/data]", ""),
+        ("redis:7.4", "read_only: true", ""),
+        ("redis:7.4", "read_only: true, command: --dir /tmp", "read-only-storage"),
+        ("redis:7.4", "command: --appendonly yes, tmpfs: /data", ""),
+        ("redis:7.4", "command: --dir /var/lib/redis", "missing-directory"),
+        ("redis:7.4", "command: --dir /var/lib/redis, volumes: [./d:/var/lib]", ""),
+        ("redis:7.4", "command: sh -c 'mkdir /run/redis; exec redis-server --dir /run/redis'", ""),
+        ("redis:7.4", "command: --port 7000, healthcheck: {test: redis-cli -h other ping}", ""),
+        (
+            "redis:7.4",
+            "command: --port 7000, healthcheck: {test: redis-cli -h $$(hostname) ping}",
+            "failing-probe",
+        ),
+        ("redis:7.4", "command: --port 7000, healthcheck: {test: redis-cli ping || true}", ""),
+        ("redis:7.4", "command: --requirepass $$REDIS_PASSWORD", "unexpanded-variable"),
+        ("redis:7.4", "command: --requirepass $$ECRET", ""),
+        ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
+        ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
+        ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server"),
+        ("redis/redis-stack", "command: redis-server", "clients-locked-out"),
+        ("memcached:1.6", "command: -l 0.0.0.0 -U 11211", ""),
+        ("memcached:1.6", "command: -m 512, mem_limit: 256m", "memory-overcommitted"),
+    ] {
+        let compose = format!("services:\n  kv: {{image: {image}, {keys}}}\n");
+        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
+        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+        assert_eq!(rules.join(" "), expected, "{compose}");
+    }
+}
+
+/// The examples that are specs are tested with the rules.
+#[test]
+fn the_examples_on_rule_pages_have_their_finding_until_they_are_fixed() {
+    let rule_names = |example: &Example| -> Vec<&str> {
+        check_example(&example.files()).diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
+    };
+    let rules: Vec<_> = Rule::offline().filter(|rule| !Example::failing(rule).is_spec()).collect();
+    assert!(!rules.is_empty());
+    for rule in rules {
+        assert_eq!(rule_names(&Example::failing(rule)), [rule.name]);
+        assert_eq!(rule_names(&Example::passing(rule)), [""; 0], "{}", rule.name);
+    }
+}

@@ -1,0 +1,92 @@
+//! File access that is safe in an untrusted checkout, where a pull request controls every file name, file and symlink.
+//! Parsing is left to `spec` and `import`, and the output directory to `render::tree`.
+//!
+//! - Inputs, and the files that they refer to, are read by a [`ConfinedReader`].
+//! - Other paths on the command line are used as given, unless they pass through a symlink in the checkout.
+//!
+//! docs/secrets.md describes the guarantees.
+
+mod content;
+mod paths;
+mod reader;
+mod revision;
+mod secrets;
+mod walk;
+mod write;
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+pub use self::paths::reject_checkout_symlinks;
+pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
+pub use self::secrets::{LocalSecrets, write_secrets};
+pub use self::walk::Excludes;
+pub(crate) use self::write::rewrite_files;
+pub use self::write::{check_can_create, check_can_overwrite, write_atomic};
+
+/// Several times the size of a spec with 10,000 nodes.
+const MAX_FILE_BYTES: u64 = 4 << 20;
+
+/// Without this flag, opening a FIFO blocks until it has a writer.
+const O_NONBLOCK: i32 = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
+
+/// Why a file was not read or written. No message quotes the file.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error("it is outside {}", .0.iter().map(|root| root.to_string_lossy()).collect::<Vec<_>>().join(" and "))]
+    OutsideRoots(Vec<PathBuf>),
+    #[error("files in `.git` are never read")]
+    InGitDir,
+    #[error("{0} is a symbolic link, which a commit could redirect; pass the real path instead")]
+    CheckoutSymlink(PathBuf),
+    #[error("too many levels of symbolic links")]
+    SymlinkLoop,
+    #[error("it is not a regular file")]
+    NotRegular,
+    #[error("its `.gitignore` is too large, or not a regular file")]
+    UnsafeGitignore,
+    #[error("it is larger than {} MiB", MAX_FILE_BYTES >> 20)]
+    TooLarge,
+    #[error("it is not UTF-8 text (byte {})", .0.utf8_error().valid_up_to())]
+    NotUtf8(#[from] std::string::FromUtf8Error),
+    #[error("it does not look like {0}, and other files may contain secrets")]
+    UnexpectedContent(&'static str),
+    #[error("{0}")]
+    Git(String),
+    #[error("{}", cachewright_diagnostic::io_error_message(.0))]
+    Io(#[from] io::Error),
+}
+
+impl FileError {
+    pub fn is_not_found(&self) -> bool {
+        matches!(self, FileError::Io(error) if error.kind() == io::ErrorKind::NotFound)
+    }
+}
+
+/// Reads a file or pipe that an option names, such as `--baseline`.
+pub fn read_cli_file(path: &Path) -> Result<Vec<u8>, FileError> {
+    reject_checkout_symlinks(path)?;
+    read_limited(File::open(path)?)
+}
+
+/// Reads a regular file anywhere on this machine: a secret or certificate that a spec refers to. Only commands that
+/// require a trusted spec may pass a path from the spec.
+pub fn read_unconfined(path: &Path) -> Result<Vec<u8>, FileError> {
+    read_regular(File::options().read(true).custom_flags(O_NONBLOCK).open(path)?)
+}
+
+fn read_regular(file: File) -> Result<Vec<u8>, FileError> {
+    let metadata = file.metadata()?;
+    // For a directory, the error from `read` is the more precise one.
+    if metadata.is_file() || metadata.is_dir() { read_limited(file) } else { Err(FileError::NotRegular) }
+}
+
+fn read_limited(source: impl Read) -> Result<Vec<u8>, FileError> {
+    let mut bytes = Vec::new();
+    if source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
+        return Err(FileError::TooLarge);
+    }
+    Ok(bytes)
+}

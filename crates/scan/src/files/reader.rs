@@ -1,0 +1,340 @@
+//! The reader for inputs and for every file that they refer to, on disk or in a git revision.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileTypeExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use cachewright_model::spec::FileReader;
+use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
+
+use super::content::{expect_manifest, expect_script, expect_server_config, expect_spec_file};
+use super::revision::{GitTree, split_revision};
+use super::{
+    FileError, MAX_FILE_BYTES, O_NONBLOCK, paths, read_limited, read_regular, reject_checkout_symlinks,
+};
+use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
+
+/// What diagnostics call standard input.
+const STDIN_NAME: &str = "<stdin>";
+
+/// The total size of the files that one input may include. Repeating an `include` must not exhaust memory.
+const MAX_INCLUDED_BYTES: u64 = 4 * MAX_FILE_BYTES;
+
+pub fn is_stdin(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// What inputs may read.
+#[derive(Debug, Clone, Copy)]
+pub enum AccessPolicy<'a> {
+    /// The user chose the input. It may read its repository, and these canonical directories and files.
+    Repository { allowed: &'a [PathBuf] },
+    /// An MCP client chose the input. It must be in the current directory, like everything that it reads.
+    CurrentDir,
+}
+
+/// Reads regular files of limited size below its root directories, and nothing in `.git`.
+///
+/// As a [`FileReader`] it accepts only the files of a spec; [`Self::server_config_reader`] is its counterpart for redis.conf.
+#[derive(Clone)]
+pub struct ConfinedReader {
+    /// Where relative paths start.
+    base_dir: PathBuf,
+    /// The repositories of the inputs.
+    roots: Vec<PathBuf>,
+    /// Read-only additions to the roots. `None` if the user cannot add any.
+    allowed_paths: Option<Vec<PathBuf>>,
+    /// Inputs that the user chose and no symlink redirects. Their content is not checked.
+    direct_inputs: Vec<PathBuf>,
+    /// Standard input or a pipe, which can be read only once.
+    piped_input: OnceLock<Vec<u8>>,
+    /// Replaces the working tree, if the input is in a git revision.
+    revision: Option<Arc<GitTree>>,
+    unsaved: BTreeMap<PathBuf, String>,
+}
+
+impl ConfinedReader {
+    /// A reader for the files below a canonical directory.
+    pub fn for_dir(dir: &Path) -> Self {
+        ConfinedReader {
+            base_dir: dir.to_owned(),
+            roots: vec![dir.to_owned()],
+            allowed_paths: None,
+            direct_inputs: Vec::new(),
+            piped_input: OnceLock::new(),
+            revision: None,
+            unsaved: BTreeMap::new(),
+        }
+    }
+
+    /// A reader for paths from the command line. Read each of them by its [`Self::input_name`].
+    pub fn for_inputs(inputs: &[impl AsRef<Path>], policy: AccessPolicy<'_>) -> Self {
+        // If the current directory was deleted, opening this path reports it.
+        let mut reader = Self::for_dir(&std::env::current_dir().unwrap_or_else(|_| ".".into()));
+        let AccessPolicy::Repository { allowed } = policy else { return reader };
+        let inputs = inputs.iter().map(AsRef::as_ref);
+        reader.allowed_paths = Some(allowed.to_vec());
+        reader.roots = inputs.clone().map(|input| paths::input_root(input, &reader.base_dir)).collect();
+        reader.roots.dedup();
+        // Shells pass `<(command)` as a symlink in one of these directories.
+        let is_descriptor = |input: &Path| {
+            input
+                .parent()
+                .is_some_and(|dir| ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&dir))
+        };
+        let is_direct = |input: &&Path| {
+            is_stdin(input)
+                || is_descriptor(input)
+                || !input.is_symlink() && reject_checkout_symlinks(input).is_ok()
+        };
+        reader.direct_inputs = inputs.filter(is_direct).map(Path::to_owned).collect();
+        reader
+    }
+
+    /// A reader for an input that is a path or `REVISION:PATH`, and the name to read it by.
+    pub(crate) fn for_revision_or_path(
+        input: &Path,
+        policy: AccessPolicy<'_>,
+    ) -> Result<(Self, PathBuf), FileError> {
+        let Some((revision, path)) = split_revision(input) else {
+            return Ok((Self::for_inputs(&[input], policy), Self::input_name(input).to_owned()));
+        };
+        let mut reader = Self::for_dir(&std::env::current_dir()?);
+        let tree = GitTree::open(revision, &reader.base_dir)?;
+        if let AccessPolicy::Repository { allowed } = policy {
+            reader.allowed_paths = Some(allowed.to_vec());
+            reader.roots = vec![tree.root.clone()];
+            // As in git, only `./` and `../` make the path relative to the current directory.
+            if !path.starts_with(".") && !path.starts_with("..") {
+                reader.base_dir.clone_from(&tree.root);
+            }
+        }
+        reader.revision = Some(Arc::new(tree));
+        Ok((reader, path.to_owned()))
+    }
+
+    /// The name of an input in diagnostics.
+    pub fn input_name(input: &Path) -> &Path {
+        if is_stdin(input) { Path::new(STDIN_NAME) } else { input }
+    }
+
+    /// Whether a path is a directory in the working tree.
+    pub fn is_dir(&self, path: &Path) -> bool {
+        self.revision.is_none() && path != Path::new(STDIN_NAME) && path.is_dir()
+    }
+
+    /// A reader that sees unsaved edits, given by canonical path.
+    pub(crate) fn with_unsaved(&self, unsaved: BTreeMap<PathBuf, String>) -> Self {
+        ConfinedReader { unsaved, ..self.clone() }
+    }
+
+    /// Reads an input that is not a spec: server configuration, a manifest or a systemd unit.
+    pub(crate) fn read_config_input(&self, name: &Path) -> Result<String, FileError> {
+        self.read_text(name, |real_path, text| {
+            // Manifests hold passwords in too many forms to let an MCP client choose one.
+            let is_user_manifest = self.allowed_paths.is_some()
+                && is_manifest(real_path, text)
+                && (name.file_name() == real_path.file_name() || is_manifest(name, text));
+            if is_user_manifest { Ok(()) } else { expect_server_config(text) }
+        })
+    }
+
+    /// A reader for the files that server configuration, a manifest or a unit refers to.
+    pub(crate) fn server_config_reader(&self) -> ServerConfigReader<'_> {
+        ServerConfigReader { reader: self, bytes_read: Cell::new(0) }
+    }
+
+    /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
+    pub fn read_bytes(&self, path: &Path) -> Result<Vec<u8>, FileError> {
+        self.read_resolved(&self.resolve(path)?)
+    }
+
+    fn read_resolved(&self, real_path: &Path) -> Result<Vec<u8>, FileError> {
+        if let Some(text) = self.unsaved.get(real_path) {
+            return Ok(text.clone().into_bytes());
+        }
+        if let Some(tree) = self.revision_containing(real_path) {
+            return tree.read(real_path);
+        }
+        let (root, relative) = self.open_root(real_path)?;
+        read_regular(
+            root.open_with(relative, OpenOptions::new().read(true).custom_flags(O_NONBLOCK))?.into_std(),
+        )
+    }
+
+    /// The relative paths of the files below a directory. Symlinks are listed but not followed.
+    fn list_files(&self, dir: &Path) -> Result<Vec<String>, FileError> {
+        let real_path = self.resolve(dir)?;
+        if let Some(tree) = self.revision_containing(&real_path) {
+            return tree.list(&real_path);
+        }
+        let (root, relative) = self.open_root(&real_path)?;
+        let (mut files, mut pending) = (Vec::new(), vec![PathBuf::new()]);
+        while let Some(subdir) = pending.pop() {
+            for entry in root.read_dir(relative.join(&subdir))? {
+                let entry = entry?;
+                let path = subdir.join(entry.file_name());
+                if !entry.file_type()?.is_dir() {
+                    files.push(path.to_string_lossy().into_owned());
+                } else if !is_in_git_dir(&path) {
+                    pending.push(path);
+                }
+            }
+        }
+        Ok(files)
+    }
+
+    /// The absolute path without symlinks, if it may be read.
+    pub fn resolve(&self, path: &Path) -> Result<PathBuf, FileError> {
+        let real_path =
+            paths::resolve(&self.base_dir.join(path), |link| match self.revision_containing(link) {
+                Some(tree) => tree.read_link(link),
+                // Roots have no symlinks in their path, and most lookups of a large walk would be for them.
+                None if self.roots.first().is_some_and(|root| root.starts_with(link)) => None,
+                None => fs::read_link(link).ok(),
+            })?;
+        self.root_containing(&real_path)?;
+        if is_in_git_dir(&real_path) { Err(FileError::InGitDir) } else { Ok(real_path) }
+    }
+
+    /// Fails for files outside the inputs' repositories: `--allow-path` only grants reading.
+    pub(super) fn check_writable(&self, real_path: &Path) -> Result<(), FileError> {
+        let is_inside = self.roots.iter().any(|root| real_path.starts_with(root));
+        is_inside.then_some(()).ok_or_else(|| FileError::OutsideRoots(self.roots.clone()))
+    }
+
+    /// Reads a file as text. Unless the user chose it, `check_content` must accept its real path and text.
+    fn read_text(
+        &self,
+        path: &Path,
+        check_content: impl FnOnce(&Path, &str) -> Result<(), FileError>,
+    ) -> Result<String, FileError> {
+        if let Some(input) = self.direct_inputs.iter().find(|input| Self::input_name(input) == path) {
+            return decode(path, self.read_direct_input(input)?);
+        }
+        let real_path = self.resolve(path)?;
+        let text = decode(path, self.read_resolved(&real_path)?)?;
+        if !self.allowed_paths.iter().flatten().any(|allowed| *allowed == real_path) {
+            check_content(&real_path, &text)?;
+        }
+        Ok(text)
+    }
+
+    fn read_direct_input(&self, input: &Path) -> Result<Vec<u8>, FileError> {
+        if !is_stdin(input) && !fs::metadata(input)?.file_type().is_fifo() {
+            return self.read_bytes(input);
+        }
+        let bytes = match self.piped_input.get() {
+            Some(bytes) => return Ok(bytes.clone()),
+            None if is_stdin(input) => read_limited(io::stdin().lock())?,
+            None => read_limited(File::open(input)?)?,
+        };
+        Ok(self.piped_input.get_or_init(|| bytes).clone())
+    }
+
+    fn revision_containing(&self, real_path: &Path) -> Option<&GitTree> {
+        self.revision.as_deref().filter(|tree| real_path.starts_with(&tree.root))
+    }
+
+    fn root_containing(&self, real_path: &Path) -> Result<&PathBuf, FileError> {
+        let roots = self.roots.iter().chain(self.allowed_paths.iter().flatten());
+        let root = roots.clone().find(|root| real_path.starts_with(root));
+        root.ok_or_else(|| FileError::OutsideRoots(roots.cloned().collect()))
+    }
+
+    /// The root of a resolved path, and the path relative to it. `cap-std` keeps the access inside that root even if a
+    /// symlink has appeared since the path was resolved.
+    fn open_root(&self, real_path: &Path) -> Result<(Dir, PathBuf), FileError> {
+        let root = self.root_containing(real_path)?;
+        let dir = root.parent().filter(|_| root.is_file()).unwrap_or(root);
+        let relative = Path::new(".").join(real_path.strip_prefix(dir).unwrap_or(real_path));
+        Ok((Dir::open_ambient_dir(dir, cap_std::ambient_authority())?, relative))
+    }
+}
+
+impl FileReader for ConfinedReader {
+    fn read(&self, path: &Path) -> Result<String, String> {
+        let text = self.read_text(path, |real_path, text| expect_spec_file(path, real_path, text));
+        text.map_err(|error| error.to_string())
+    }
+
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        self.list_files(dir).map_err(|error| error.to_string())
+    }
+
+    fn access_help(&self, path: &Path) -> Option<String> {
+        let can_allow =
+            self.allowed_paths.is_some() && matches!(self.resolve(path), Err(FileError::OutsideRoots(_)));
+        // The input chose the path, so a command that names it would not be safe to paste.
+        can_allow.then(|| "if you trust this input, allow the directory with `--allow-path DIR`".to_owned())
+    }
+}
+
+/// A [`ConfinedReader`] that accepts only server configuration.
+pub(crate) struct ServerConfigReader<'a> {
+    reader: &'a ConfinedReader,
+    bytes_read: Cell<u64>,
+}
+
+impl RepositoryFiles for ServerConfigReader<'_> {
+    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError> {
+        if self.bytes_read.get() > MAX_INCLUDED_BYTES {
+            let limit = MAX_INCLUDED_BYTES >> 20;
+            return Err(ReadError::Unavailable(format!(
+                "the included files are larger than {limit} MiB in total"
+            )));
+        }
+        let check_content = |real_path: &Path, text: &str| match kind {
+            FileKind::ServerConfig => expect_server_config(text),
+            FileKind::Script => expect_script(real_path, text),
+            FileKind::Manifest => expect_manifest(real_path, text),
+            FileKind::Confidential => Ok(()),
+        };
+        let mut text = self.reader.read_text(path, check_content);
+        // Env files are rarely committed, so an old revision runs with today's.
+        if kind == FileKind::Confidential && self.reader.revision.is_some() && text.is_err() {
+            text = ConfinedReader { revision: None, ..self.reader.clone() }.read_text(path, check_content);
+        }
+        let text = text.map_err(|error| match error {
+            _ if error.is_not_found() => ReadError::NotFound,
+            FileError::UnexpectedContent(_) => ReadError::WrongKind(format!(
+                "{error}; if this one is safe to print, pass `--allow-path FILE`"
+            )),
+            _ => {
+                let help = self.reader.access_help(path).map(|help| format!("; {help}")).unwrap_or_default();
+                ReadError::Unavailable(format!("{error}{help}"))
+            }
+        })?;
+        self.bytes_read.update(|total| total + text.len() as u64);
+        Ok(text)
+    }
+
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
+        self.reader.list_files(dir).ok()
+    }
+}
+
+fn is_manifest(path: &Path, text: &str) -> bool {
+    InputFormat::detect(path, text).is_some_and(|format| format != InputFormat::Conf)
+}
+
+/// Ignores case, as the file systems of macOS do.
+fn is_in_git_dir(path: &Path) -> bool {
+    path.iter().any(|name| name.eq_ignore_ascii_case(".git"))
+}
+
+/// Decodes UTF-8. Old `.conf` files have comments in other encodings, which servers ignore.
+fn decode(path: &Path, mut bytes: Vec<u8>) -> Result<String, FileError> {
+    if path.extension().is_some_and(|extension| extension == "conf") {
+        for line in bytes.split_mut(|byte| *byte == b'\n') {
+            if line.trim_ascii_start().starts_with(b"#") && std::str::from_utf8(line).is_err() {
+                line.iter_mut().filter(|byte| !byte.is_ascii()).for_each(|byte| *byte = b'?');
+            }
+        }
+    }
+    Ok(String::from_utf8(bytes)?)
+}

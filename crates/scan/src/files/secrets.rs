@@ -1,0 +1,93 @@
+//! Looks up secrets where `start.sh` does: in the environment, in the file that `CACHEWRIGHT_SECRETS` names, or in a file
+//! of their own.
+
+use std::collections::BTreeMap;
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{Secret, SecretSource};
+
+use super::{read_cli_file, read_unconfined, write_atomic};
+
+const SECRETS_FILE_VARIABLE: &str = "CACHEWRIGHT_SECRETS";
+const GROUP_AND_OTHER_READ_WRITE: u32 = 0o066;
+
+/// The secrets on this machine.
+#[derive(Default)]
+pub struct LocalSecrets {
+    /// The variables of the secrets file.
+    variables: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// If set, it has a file for each variable, and the environment is ignored.
+    dir: Option<PathBuf>,
+}
+
+impl LocalSecrets {
+    /// Reads the secrets file, if there is one.
+    pub fn read() -> Result<Self, String> {
+        let Some(path) = std::env::var_os(SECRETS_FILE_VARIABLE).filter(|path| !path.is_empty()) else {
+            return Ok(Self::default());
+        };
+        Self::from_file(Path::new(&path)).map_err(|error| {
+            format!("cannot use {}, which {SECRETS_FILE_VARIABLE} names: {error}", path.display())
+        })
+    }
+
+    pub fn in_dir(dir: PathBuf) -> Self {
+        LocalSecrets { dir: Some(dir), ..Self::default() }
+    }
+
+    /// Parses `NAME=value` lines. Values are never quoted, and the last line for a name wins.
+    fn from_file(path: &Path) -> Result<Self, String> {
+        if path
+            .metadata()
+            .is_ok_and(|metadata| metadata.permissions().mode() & GROUP_AND_OTHER_READ_WRITE != 0)
+        {
+            let message = "other users can read or write it. Run `chmod 0600` on it, and if someone may have read it, \
+                           change the secrets";
+            return Err(message.to_owned());
+        }
+        let bytes = read_cli_file(path).map_err(|error| error.to_string())?;
+        if bytes.contains(&0) {
+            return Err("it contains a NUL byte, which is not allowed in passwords".to_owned());
+        }
+        let assignments = bytes.split(|byte| *byte == b'\n').filter_map(|line| {
+            let equals = line.iter().position(|byte| *byte == b'=')?;
+            Some((line[..equals].to_vec(), line[equals + 1..].to_vec()))
+        });
+        let variables: BTreeMap<_, _> = assignments.collect();
+        if let Some((name, _)) = variables.iter().find(|(_, value)| value.ends_with(b"\r")) {
+            let name = String::from_utf8_lossy(name);
+            return Err(format!("{name} ends with a carriage return; save the file with Unix line endings"));
+        }
+        Ok(LocalSecrets { variables, dir: None })
+    }
+}
+
+/// Writes a secrets file that only its owner can read.
+pub fn write_secrets(path: &Path, variables: &[(&str, &[u8])]) -> Result<(), String> {
+    let line = |(name, value): &(&str, &[u8])| match str::from_utf8(value) {
+        Ok(value) if !value.contains(['\n', '\r']) => Ok(format!("{name}={value}\n")),
+        _ => Err(format!("the password for {name} has a line break or is not UTF-8 text")),
+    };
+    write_atomic(path, variables.iter().map(line).collect::<Result<String, _>>()?.as_bytes(), 0o600)
+}
+
+impl SecretSource for LocalSecrets {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
+        match (reference, &self.dir) {
+            (SecretRef::Env(name), Some(dir)) => read_unconfined(&dir.join(name)).ok().map(Secret),
+            (SecretRef::Env(name), None) => {
+                let value =
+                    std::env::var_os(name).map(OsStringExt::into_vec).filter(|value| !value.is_empty());
+                value.or_else(|| self.variables.get(name.as_bytes()).cloned()).map(Secret)
+            }
+            (SecretRef::File(path), _) => {
+                let mut bytes = read_unconfined(Path::new(path)).ok()?;
+                bytes.pop_if(|byte| *byte == b'\n');
+                Some(Secret(bytes))
+            }
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Searches a directory tree in parallel.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+
+use ignore::overrides::{Override, OverrideBuilder};
+use ignore::{DirEntry, WalkBuilder, WalkState};
+
+use super::paths::repository_root;
+use super::{ConfinedReader, FileError, MAX_FILE_BYTES, O_NONBLOCK};
+
+/// Other people's code, retired manifests, and the input of unit tests, which never runs and is often wrong on purpose.
+const SKIPPED_DIRS: [&str; 8] =
+    [".git", ".archive", "node_modules", ".terraform", ".venv", "testdata", "__fixtures__", "__snapshots__"];
+const O_NOFOLLOW: i32 = rustix::fs::OFlags::NOFOLLOW.bits().cast_signed();
+
+/// Patterns in the syntax of `.gitignore`, for paths as they are printed.
+#[derive(Debug, Clone, Default)]
+pub struct Excludes(Option<Override>);
+
+impl Excludes {
+    pub fn new(globs: &[String]) -> Result<Self, ignore::Error> {
+        let mut builder = OverrideBuilder::new(".");
+        for glob in globs {
+            builder.add(&format!("!{}", glob.trim_start_matches("./")))?;
+        }
+        Ok(Excludes(Some(builder.build()?)))
+    }
+
+    /// Whether a file or one of its directories is excluded.
+    pub fn contains(&self, file: &Path) -> bool {
+        file.ancestors().any(|path| self.matches(path, path != file))
+    }
+
+    fn matches(&self, path: &Path, is_dir: bool) -> bool {
+        self.0.as_ref().is_some_and(|globs| globs.matched(path, is_dir).is_ignore())
+    }
+}
+
+/// A file with its classification, or a file or directory that could not be read.
+pub(crate) type WalkEntry<T> = (PathBuf, Result<T, FileError>);
+
+impl ConfinedReader {
+    /// Classifies the regular files below `dir` whose path passes `is_candidate`, unless git ignores them. Symlinks are
+    /// not followed, and large files are cut off. The result is sorted by path.
+    pub(crate) fn walk<T: Send>(
+        &self,
+        dir: &Path,
+        excludes: &Excludes,
+        is_candidate: fn(&Path) -> bool,
+        classify: fn(&Path, &str) -> Option<T>,
+    ) -> Result<Vec<WalkEntry<T>>, FileError> {
+        let real_dir = self.resolve(dir)?;
+        real_dir.ancestors().try_for_each(check_gitignore)?;
+        let is_in_repository = repository_root(&real_dir).is_some();
+        let (sender, entries) = mpsc::channel();
+        let (error_sender, errors) = mpsc::channel();
+        let (excludes, root) = (excludes.clone(), dir.to_owned());
+        let should_visit = move |entry: &DirEntry| {
+            let (path, is_dir) = (entry.path(), entry.file_type().is_some_and(|kind| kind.is_dir()));
+            if [path, path.strip_prefix(&root).unwrap_or(path)]
+                .iter()
+                .any(|path| excludes.matches(path, is_dir))
+            {
+                return false;
+            }
+            if !is_dir {
+                return is_candidate(path);
+            }
+            !SKIPPED_DIRS.iter().any(|name| entry.file_name().eq_ignore_ascii_case(name))
+                && check_gitignore(path).map_err(|error| error_sender.send((path.to_owned(), error))).is_ok()
+        };
+        let mut walker = WalkBuilder::new(dir);
+        walker.hidden(false).ignore(false).git_global(false).filter_entry(should_visit);
+        walker.require_git(is_in_repository).parents(is_in_repository);
+        walker.build_parallel().run(|| {
+            let (sender, mut buffer) = (sender.clone(), Vec::new());
+            Box::new(move |entry| {
+                if let Some(entry) = visit(entry, &mut buffer, classify) {
+                    // The receiver outlives the walk.
+                    let _ = sender.send(entry);
+                }
+                WalkState::Continue
+            })
+        });
+        let errors = errors.try_iter().map(|(path, error)| (path, Err(error)));
+        let mut entries: Vec<_> = entries.try_iter().chain(errors).collect();
+        entries.sort_unstable_by(|a, b| a.0.as_os_str().cmp(b.0.as_os_str()));
+        Ok(entries)
+    }
+}
+
+fn visit<T>(
+    entry: Result<DirEntry, ignore::Error>,
+    buffer: &mut Vec<u8>,
+    classify: fn(&Path, &str) -> Option<T>,
+) -> Option<WalkEntry<T>> {
+    match entry {
+        Ok(entry) if entry.file_type()?.is_file() => {
+            let class = read_start(entry.path(), buffer).map(|()| match str::from_utf8(buffer) {
+                Ok(text) => classify(entry.path(), text),
+                Err(_) if buffer.contains(&0) => None,
+                Err(_) => classify(entry.path(), &String::from_utf8_lossy(buffer)),
+            });
+            Some((entry.into_path(), class.map_err(FileError::Io).transpose()?))
+        }
+        Err(ignore::Error::WithDepth { err, .. }) => visit(Err(*err), buffer, classify),
+        Err(ignore::Error::WithPath { path, err }) => Some((path, Err(err.into_io_error()?.into()))),
+        // Like git, skip invalid ignore patterns.
+        Ok(_) | Err(_) => None,
+    }
+}
+
+fn read_start(path: &Path, buffer: &mut Vec<u8>) -> io::Result<()> {
+    buffer.clear();
+    let file = File::options().read(true).custom_flags(O_NONBLOCK | O_NOFOLLOW).open(path)?;
+    file.take(MAX_FILE_BYTES).read_to_end(buffer).map(drop)
+}
+
+/// The `ignore` crate would follow a `.gitignore` that links to `/dev/zero`, and never stop reading.
+fn check_gitignore(dir: &Path) -> Result<(), FileError> {
+    let path = dir.join(".gitignore");
+    let Ok(target) = fs::metadata(&path) else { return Ok(()) };
+    // The endless files in /proc claim to be empty.
+    let is_plain =
+        target.is_file() && target.len() <= MAX_FILE_BYTES && (target.len() > 0 || !path.is_symlink());
+    if is_plain { Ok(()) } else { Err(FileError::UnsafeGitignore) }
+}

@@ -1,0 +1,181 @@
+//! Decides which reader a file needs, from its name and its lines.
+
+use std::ffi::OsStr;
+use std::path::Path;
+
+use cachewright_servers::text::code_lines;
+
+use super::{ConfigKind, UnsupportedFormat};
+
+/// In reading order: a file can use those of later formats, as a Compose file builds a Dockerfile.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
+pub(crate) enum InputFormat {
+    Compose,
+    Kubernetes,
+    HelmValues,
+    Ansible,
+    Dockerfile,
+    Systemd,
+    /// Terraform with ElastiCache resources, its plans, and the output of `aws elasticache`.
+    Elasticache,
+    /// A server's own file, of any [`ConfigKind`].
+    Conf,
+}
+
+/// Top-level keys of CI pipelines, whose `services` and `include` are not those of Compose.
+const CI_KEYS: [&str; 8] =
+    ["jobs", "steps", "stages", "pipeline", "pipelines", "script", "before_script", "language"];
+
+impl InputFormat {
+    /// Returns `None` for a spec, and for every file that no reader understands.
+    pub(crate) fn detect(path: &Path, text: &str) -> Option<Self> {
+        let text = text.trim_start_matches('\u{feff}');
+        if super::managed::is_elasticache_input(path, text) {
+            return Some(Self::Elasticache);
+        }
+        if UnsupportedFormat::detect(path, text).is_some() {
+            return None;
+        }
+        match extension(path) {
+            "toml" | "md" | "rst" => None,
+            "json" => is_json_manifest(text).then_some(Self::Kubernetes),
+            "yaml" | "yml" => Self::detect_yaml(path, text),
+            _ if is_dockerfile(text) => Some(Self::Dockerfile),
+            _ if is_unit(text) => Some(Self::Systemd),
+            _ => Self::detect_yaml(path, text).or_else(|| ConfigKind::detect(path, text).map(|_| Self::Conf)),
+        }
+    }
+
+    fn detect_yaml(path: &Path, text: &str) -> Option<Self> {
+        let name = file_name(path);
+        let lines = || code_lines(text).filter(|line| !line.starts_with("---"));
+        let margin = indentation(lines().next()?);
+        let top_keys: Vec<&str> =
+            lines().filter(|line| indentation(line) <= margin).filter_map(yaml_key).collect();
+        let has_top_key = |key: &str| top_keys.contains(&key);
+        let has_key = |keys: &[&str]| lines().filter_map(yaml_key).any(|key| keys.contains(&key));
+        let is_yaml = matches!(extension(path), "yaml" | "yml");
+        if lines().next()?.trim_start().starts_with("- ") {
+            return (is_yaml || has_top_key("hosts") || has_top_key("name")).then_some(Self::Ansible);
+        }
+        if name.starts_with("kustomization.") || is_json_manifest(text) {
+            return Some(Self::Kubernetes);
+        }
+        if has_top_key("kind") && (has_top_key("apiVersion") || has_top_key("metadata")) {
+            return (!has_top_key("clusters") && !has_top_key("users")).then_some(Self::Kubernetes);
+        }
+        if is_yaml && name.contains("values") {
+            return Some(Self::HelmValues);
+        }
+        if name.contains("gitlab-ci") || CI_KEYS.into_iter().any(has_top_key) {
+            return None;
+        }
+        let has_compose_name = is_yaml && name.contains("compose");
+        let has_container = || text.contains("image:") || has_key(&["image", "build", "extends", "command"]);
+        let is_compose = if has_top_key("services") {
+            has_compose_name || has_container() || has_key(&["ports", "environment", "volumes"])
+        } else {
+            has_compose_name && (has_top_key("include") || has_container())
+        };
+        if is_compose {
+            return Some(Self::Compose);
+        }
+        has_key(&["commonConfiguration", "valkeyConfig", "extraFlags", "pullPolicy"])
+            .then_some(Self::HelmValues)
+    }
+}
+
+fn is_json_manifest(text: &str) -> bool {
+    text.trim_start().starts_with('{')
+        && ["\"apiVersion\"", "\"kind\"", "\"metadata\""].iter().all(|key| text.contains(key))
+        && serde_json::from_str::<serde_json::Value>(text).is_ok_and(|object| object["kind"].is_string())
+}
+
+fn is_dockerfile(text: &str) -> bool {
+    let is = |line: &str, name: &str| first_word(line).eq_ignore_ascii_case(name);
+    let mut lines = code_lines(text).peekable();
+    lines.peek().is_some_and(|line| is(line, "FROM") || is(line, "ARG"))
+        && lines.any(|line| is(line, "FROM") && !line.contains(" import "))
+}
+
+fn is_unit(text: &str) -> bool {
+    code_lines(text).map(str::trim).any(|line| line == "[Service]" || line.starts_with("ExecStart="))
+}
+
+/// Whether text names Redis, Valkey or memcached. This runs on every candidate of a walk, so it must be fast.
+pub(crate) fn mentions_server(text: impl AsRef<[u8]>) -> bool {
+    let text = text.as_ref().to_ascii_lowercase();
+    let is_license_text = |start: usize| text[start..].starts_with(b"redistrib");
+    ["redis", "valkey", "memcache", "keydb", "redict", "dragonflydb"]
+        .iter()
+        .any(|name| memchr::memmem::find_iter(&text, name).any(|start| !is_license_text(start)))
+}
+
+pub(crate) fn first_word(line: &str) -> &str {
+    line.split_whitespace().next().unwrap_or_default()
+}
+
+pub(super) fn indentation(line: &str) -> usize {
+    line.len() - line.trim_start().len()
+}
+
+/// The key of a line such as `image: redis` or `- name: a`.
+pub(crate) fn yaml_key(line: &str) -> Option<&str> {
+    let (key, value) = line.trim_start_matches([' ', '-']).split_once(':')?;
+    let key = key.trim_end().trim_matches(['"', '\'']);
+    (!key.contains(' ') && value.chars().next().is_none_or(char::is_whitespace)).then_some(key)
+}
+
+pub(crate) fn extension(path: &Path) -> &str {
+    path.extension().and_then(OsStr::to_str).unwrap_or_default()
+}
+
+/// In lower case.
+pub(crate) fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::InputFormat::*;
+    use super::*;
+
+    #[test]
+    fn each_reader_gets_its_files() {
+        for (path, text, format) in [
+            ("stack.yml", "services:\n  a: {image: redis}\n", Compose),
+            ("docker-compose.yml", "a:\n  image: redis\n", Compose),
+            ("<stdin>", "---\napiVersion: v1\nkind: Pod\n", Kubernetes),
+            ("a.yaml", "apiVersion: v1\nkind: ConfigMap\ndata:\n  a: |\n    {{ .Alert }}\n", Kubernetes),
+            ("values-prod.yaml", "services:\n  image: redis\n", HelmValues),
+            ("main.yml", "- name: a\n  docker_container: {image: '{{ a }}'}\n", Ansible),
+            ("Containerfile", "# a\nARG V\nFROM redis:$V\n", Dockerfile),
+            ("override.conf", "[Service]\nUser=redis\n", Systemd),
+            ("redis.conf", "requirepass a<%b{{c\n", Conf),
+            ("redis.conf", "maxmemory=1gb\n", Conf),
+        ] {
+            assert_eq!(InputFormat::detect(Path::new(path), text), Some(format), "{text}");
+        }
+    }
+
+    #[test]
+    fn files_of_other_programs_get_no_reader() {
+        for (path, text) in [
+            ("nginx.conf", "user nginx;\ninclude a.conf;\n"),
+            ("redis.conf", "[program:redis]\nuser=redis\n"),
+            ("redis.conf", "<Plugin redis>\nPort 6379\nTimeout 2\nUser a\n</Plugin>\n"),
+            ("redis", "/var/log/redis.log {\n  weekly\n}\n"),
+            ("redis.conf", "start on runlevel [2]\nexec redis-server\n"),
+            ("redis.conf", "vm.overcommit_memory = 1\n"),
+            ("redis.conf", "host=a\nport=6379\ndb=0\n"),
+            ("redis.conf", "port <%= @port %>\n"),
+            ("redis.env", "REDIS_PORT=1\n"),
+            ("redis", "#!/bin/sh\ntimeout 1\n"),
+            (".travis.yml", "language: go\nservices:\n  a: {image: redis}\n"),
+            ("templates/a.yaml", "apiVersion: v1\nkind: Pod\nmetadata:\n  name: {{ .Release.Name }}\n"),
+            ("config", "apiVersion: v1\nkind: Config\nusers: []\n"),
+        ] {
+            assert_eq!(InputFormat::detect(Path::new(path), text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! What a server does without a line that says so, where a spec would derive something else.
+
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::raw::RawValue;
+use cachewright_servers::catalog::Version;
+use cachewright_servers::value::Value;
+
+use super::original::Original;
+use super::snapshot::{Key, untyped};
+use crate::{ConfigKind, ImportedInstance};
+
+/// Before it, any `bind` turns off the protected mode that refuses other hosts if there is no password.
+const BIND_KEEPS_PROTECTED_MODE: Version = Version::new(7, 0, 0);
+const OPTIONAL_ADDRESSES_SINCE: Version = Version::new(6, 2, 0);
+
+/// Adds these settings to both the tables for the spec and the values that it is compared with.
+pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut Original<'_>) {
+    let is_unset = |name| original.snapshot.value(name).is_none();
+    let mut implied = Vec::new();
+    match instance.server.kind {
+        ConfigKind::Memcached => {
+            implied.extend(is_unset("listen").then(|| ("listen", untyped(["*"]))));
+            implied.extend(is_unset("port").then(|| ("port", untyped(["11211"]))));
+        }
+        ConfigKind::Sentinel => implied.extend(is_unset("port").then_some(("port", Value::Integer(26379)))),
+        ConfigKind::Server | ConfigKind::Acl => {
+            let is_public = |dir: &Value| !original.sources.tainted_words.appear_in(&dir.to_string());
+            implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)));
+        }
+    }
+    implied.extend(default_bind(instance, original).map(|addresses| ("bind", addresses)));
+    for (name, value) in implied {
+        let key = Key::setting(instance.target, name);
+        if !original.withheld.contains_key(&key) {
+            instance.config.set(name, RawValue::Text(value.to_string()), Span::default());
+            original.snapshot.settings.insert(key, vec![value]);
+        }
+    }
+}
+
+/// The data directory, if it is relative to a known working directory.
+fn absolute_dir(instance: &ImportedInstance<'_>) -> Option<Value> {
+    let working_dir = instance.server.runtime.as_ref()?.working_dir.as_ref()?;
+    let dir = instance.text_setting(&["dir"]).unwrap_or_default();
+    let absolute: PathBuf = working_dir.join(&dir).components().collect();
+    let is_usable = Path::new(&dir).is_relative() && absolute.has_root() && absolute.parent().is_some();
+    absolute.to_str().filter(|path| is_usable && !path.contains('$')).map(|path| Value::Text(path.into()))
+}
+
+/// The addresses on which a server without `bind` serves clients.
+fn default_bind(instance: &ImportedInstance<'_>, original: &Original<'_>) -> Option<Value> {
+    let (snapshot, version) = (&original.snapshot, instance.target.versions.first);
+    let is_old = version < BIND_KEEPS_PROTECTED_MODE;
+    // Old servers report a missing `bind` as an empty one.
+    let has_bind = snapshot.value("bind").is_some_and(|bind| !is_old || !bind.to_string().is_empty());
+    if has_bind || instance.server.kind == ConfigKind::Memcached {
+        return None;
+    }
+    let is_protected = instance.server.kind == ConfigKind::Server
+        && snapshot.value("protected-mode") != Some(&Value::Bool(false))
+        && snapshot.allows_anonymous_access();
+    let addresses = match version {
+        _ if is_old && is_protected => "127.0.0.1",
+        _ if version < OPTIONAL_ADDRESSES_SINCE => "0.0.0.0",
+        _ => "* -::*",
+    };
+    Some(Value::Addresses(addresses.split(' ').map(Vec::from).collect()))
+}

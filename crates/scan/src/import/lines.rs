@@ -1,0 +1,75 @@
+//! What became of each input line.
+
+use cachewright_model::Derivation;
+
+use super::Severity;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LineReport {
+    pub file: String,
+    /// For a setting that only the spec has, the line that declares the server.
+    pub line: usize,
+    /// The setting, without its value.
+    pub name: String,
+    pub outcome: LineOutcome,
+    /// Whether the setting decides who can log in.
+    pub is_login: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+pub enum LineOutcome {
+    #[strum(to_string = "in the spec")]
+    Used,
+    #[strum(to_string = "a secret: the spec refers to it")]
+    Secret,
+    #[strum(to_string = "follows from {0}")]
+    Derived(Derivation),
+    #[strum(to_string = "left out: the spec gives the same value")]
+    Redundant,
+    #[strum(to_string = "left out: a later line replaces it")]
+    Replaced,
+    #[strum(to_string = "left out: Sentinel writes it itself")]
+    Generated,
+    #[strum(to_string = "added by the spec")]
+    Added,
+    #[strum(to_string = "changed: the spec derives another value from {0}")]
+    Rederived(Derivation),
+    #[strum(to_string = "left out: only Debian's start script reads it")]
+    WrapperOnly,
+    #[strum(to_string = "different in the spec")]
+    Different,
+    #[strum(to_string = "left out: the spec cannot express it")]
+    Unsupported,
+    #[strum(to_string = "left out: this version does not know it")]
+    Unknown,
+    #[strum(to_string = "left out: the server refuses it")]
+    Rejected,
+    #[strum(to_string = "left out: text from env files and Secrets is not copied")]
+    Confidential,
+    #[strum(to_string = "left out: it may contain a password")]
+    MayBeSecret,
+    #[strum(to_string = "left out: the value is only known at run time")]
+    Unreadable,
+}
+
+impl LineOutcome {
+    /// `None` if the spec and the input agree.
+    pub const fn severity(self) -> Option<Severity> {
+        match self {
+            Self::Used
+            | Self::Secret
+            | Self::Derived(_)
+            | Self::Redundant
+            | Self::Replaced
+            | Self::Generated => None,
+            Self::Added | Self::Rederived(_) | Self::WrapperOnly => Some(Severity::Warning),
+            Self::Different
+            | Self::Unsupported
+            | Self::Unknown
+            | Self::Rejected
+            | Self::Confidential
+            | Self::MayBeSecret => Some(Severity::Error),
+            Self::Unreadable => Some(Severity::Unknown),
+        }
+    }
+}

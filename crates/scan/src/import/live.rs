@@ -1,0 +1,95 @@
+//! `import --url`: reads running servers and, on request, the peers that they report.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use cachewright_diagnostic::{Diagnostic, Location, builtin};
+use cachewright_live::{
+    Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
+    detect_and_observe, discover_sentinels, reported_peers,
+};
+
+use crate::{Stack, server_from_state};
+
+/// Enough for the largest supported cluster, which has a thousand nodes.
+const MAX_SERVERS: usize = 1024;
+
+pub struct LiveImport<'a> {
+    pub addresses: &'a [Address],
+    pub follow_peers: bool,
+    pub login: Option<Credentials>,
+    pub tls: Option<TlsClient>,
+    pub without_napi_ids: bool,
+}
+
+#[derive(Default)]
+pub struct LiveImportSummary {
+    /// How to connect to each server that was read.
+    pub servers: Vec<ConnectOptions>,
+    /// The servers that could not be read, with the reason.
+    pub failures: Vec<(Address, String)>,
+    /// Peers that were reported but not contacted.
+    pub skipped_peers: Vec<Address>,
+}
+
+impl LiveImport<'_> {
+    /// Appends the configuration of each running server to `servers`.
+    pub fn read_into(&self, stack: &mut Stack) -> LiveImportSummary {
+        let mut summary = LiveImportSummary::default();
+        let (mut seen_addresses, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
+        let unique = self.addresses.iter().filter(|address| seen_addresses.insert(address.to_string()));
+        let mut queue: VecDeque<_> = unique.map(|address| (address.clone(), true)).collect();
+        while let Some((address, use_login)) = queue.pop_front() {
+            let server = ConnectOptions {
+                login: self.login.clone().filter(|_| use_login),
+                tls: self.tls.clone().filter(|_| address.protocol == Protocol::Redis),
+                ..ConnectOptions::new(&address)
+            };
+            let state = detect_and_observe(&server, self.without_napi_ids, Timeouts::default())
+                .unwrap_or_else(NodeState::Unknown);
+            // One server can have several addresses.
+            let run_id = state.info_fields().and_then(|fields| fields.get("run_id"));
+            if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
+                continue;
+            }
+            match server_from_state(stack, &address, &state) {
+                Ok(config) => {
+                    stack.servers.push(config);
+                    summary.servers.push(server.clone());
+                }
+                Err(reason) => {
+                    let title = format!("the spec lacks {address}, which could not be read");
+                    let location = Location::Named(address.to_string());
+                    stack.diagnostics.push(Diagnostic::at(builtin::PARTLY_CHECKED, location, title));
+                    summary.failures.push((address.clone(), reason + &failure_help(&state, use_login)));
+                }
+            }
+            // Waiting for sentinels to announce themselves takes seconds, so peers are not queried for them.
+            let find_sentinels = matches!(state, NodeState::Server(_)) && self.addresses.contains(&address);
+            let sentinels = if find_sentinels { discover_sentinels(&server) } else { Vec::new() };
+            let sentinels = sentinels.into_iter().map(|sentinel| (sentinel, false));
+            for (peer, same_kind) in reported_peers(&state).into_iter().chain(sentinels) {
+                if !seen_addresses.insert(peer.to_string()) {
+                    continue;
+                }
+                if self.follow_peers && seen_addresses.len() <= MAX_SERVERS {
+                    // Servers and sentinels must not receive each other's password.
+                    queue.push_back((peer, use_login && same_kind));
+                } else {
+                    summary.skipped_peers.push(peer);
+                }
+            }
+        }
+        summary
+    }
+}
+
+/// What to append to the reason why a server could not be read.
+fn failure_help(state: &NodeState, used_login: bool) -> String {
+    let NodeState::Unknown(error) = state else { return String::new() };
+    let advice = match error {
+        Error::NoAuth if used_login => ": set REDISCLI_AUTH",
+        Error::NoAuth => ": give its address with --url, and its password in REDISCLI_AUTH",
+        _ => "",
+    };
+    format!("{advice}{}", error.explain_hint())
+}

@@ -1,0 +1,185 @@
+//! Generates a spec from existing servers, and proves it.
+//!
+//! Each server is compared twice with a compiled spec. What differs from the skeleton (hosts and topology, but no
+//! `config`) is written into the spec. What still differs from the finished text is reported.
+
+mod format;
+mod implied;
+mod lines;
+pub mod live;
+mod managed;
+mod notes;
+mod original;
+mod rendered;
+mod repair;
+mod scale;
+mod settings;
+mod snapshot;
+mod verify;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostics, Sources, Span};
+use cachewright_lint::{Compiled, compile, compile_layers};
+use cachewright_model::spec::raw::RawTable;
+use cachewright_model::spec::{Date, Layers, MemoryFiles};
+use cachewright_servers::catalog::{Modules, Release, Target, directive};
+
+pub(crate) use self::lines::LineReport;
+pub use self::managed::import_caches;
+pub use self::notes::{Note, Severity};
+use self::original::Original;
+use self::rendered::rendered_nodes;
+use super::existing::{stated_release, target_for_import};
+use crate::{
+    ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, assume_primary_addresses,
+    build_skeleton,
+};
+
+/// A spec for existing servers.
+#[derive(Debug)]
+pub struct ImportedSpec {
+    pub text: String,
+    pub secrets: ImportedSecrets,
+    /// How each input line was handled.
+    pub lines: Vec<LineReport>,
+    /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
+    pub notes: Vec<Note>,
+    pub compiled: Compiled,
+    /// The index of each server in the stack, by the name of its node.
+    pub nodes: BTreeMap<String, usize>,
+}
+
+impl ImportedSpec {
+    /// The severity of the worst note.
+    pub fn severity(&self) -> Severity {
+        self.notes.last().map_or(Severity::Warning, |note| note.severity)
+    }
+}
+
+/// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`].
+///
+/// # Errors
+/// A version that is not supported, or only servers of other engines.
+pub fn import(
+    name: &str,
+    stack: &Stack,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, String> {
+    import_with_secrets(name, stack, ImportedSecrets::default(), release, today)
+}
+
+/// Passwords that are already in `secrets` keep their references, and other passwords get different ones.
+pub fn import_with_secrets(
+    name: &str,
+    stack: &Stack,
+    secrets: ImportedSecrets,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, String> {
+    let (sources, mut notes) = (&stack.sources, Vec::new());
+    let (servers, stack_indexes) = scale::expand(stack, &mut notes);
+    let (forks, supported): (Vec<_>, Vec<_>) =
+        servers.into_iter().zip(stack_indexes).partition(|(server, _)| server.is_fork());
+    for (fork, _) in forks {
+        let message =
+            format!("cannot import {}: it is not Redis, Valkey or memcached", fork.path().display());
+        if supported.is_empty() {
+            return Err(message);
+        }
+        notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &message));
+    }
+    let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
+    let mut secrets = secrets.for_sources(sources);
+    let (mut instances, mut originals) = (Vec::new(), Vec::new());
+    for server in &servers {
+        let mut instance =
+            ImportedInstance::read(server, target(sources, server, release, today)?, &mut secrets);
+        let mut original = Original::read(&instance, sources);
+        let withheld: Vec<Span> =
+            original.withheld.keys().flat_map(|key| original.spans[key].clone()).collect();
+        instance.withhold(&withheld, sources);
+        implied::make_explicit(&mut instance, &mut original);
+        instances.push(instance);
+        originals.push(original);
+    }
+    notes.extend(notes::from_readers(stack, &secrets.spans));
+    for cache in stack.caches.iter().filter(|cache| cache.is_server) {
+        let message = format!("`{}` is on a managed service: import its files separately", cache.name.value);
+        notes.push(Note::at(Severity::Unknown, sources, cache.name.span, &message));
+    }
+    if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
+        notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
+    }
+    for index in assume_primary_addresses(&mut instances) {
+        let message = "the spec assumes that this is the primary that the others refer to";
+        notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, message));
+    }
+
+    let mut draft = build_skeleton(name, &instances);
+    if let Some(model) = compile_table(&draft.root, sources, today).model {
+        let skeleton = rendered_nodes(&model, &draft, &secrets);
+        settings::add_settings(&mut draft, &instances, &originals, &skeleton);
+    }
+    notes.extend(draft.assumptions.iter().map(Note::warning));
+    let allowed = Vec::from_iter(repair::repair(&mut draft, sources, today));
+    if !allowed.is_empty() {
+        notes.push(Note::warning(format!("the spec allows these warnings: {}", allowed.join(", "))));
+    }
+    let body = format::to_toml(&draft.root);
+
+    let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);
+    let nodes =
+        compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
+    let lines = verify::compare(&instances, originals, &nodes, sources);
+    for (index, instance) in instances.iter().enumerate() {
+        notes.extend(notes::about_server(instance, &instances, nodes.get(&index), sources));
+    }
+    notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
+    notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
+
+    let mut seen = BTreeSet::new();
+    notes.retain(|note| seen.insert(note.clone()));
+    notes.sort_by_key(|note| note.severity);
+    let text = notes.iter().map(|note| format!("# {note}\n")).chain([body]).collect();
+    let nodes =
+        nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
+    Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes })
+}
+
+fn target(
+    sources: &Sources,
+    server: &ExistingServer,
+    release: Option<Release>,
+    today: Date,
+) -> Result<Target, String> {
+    if let Some(running) = &server.live {
+        return Ok(running.target);
+    }
+    let mut target = target_for_import(sources, server, release, today)
+        .map_err(|reason| format!("cannot import {}: {reason}", server.path().display()))?;
+    // `check` also allows for modules that a server may have, but does not use.
+    let uses_module = |name: &str| {
+        let facts = directive(target, name).and_then(|known| known.at(target.versions.last));
+        name == "loadmodule" || (server.has_modules && facts.is_none_or(|facts| facts.needs.is_some()))
+    };
+    if server.kind != ConfigKind::Memcached
+        && !server.lines().any(|(_, line)| uses_module(&line.lowercase_name()))
+    {
+        target.build.modules = Modules::NONE;
+    }
+    Ok(target)
+}
+
+/// Compiles a spec that has no text yet.
+fn compile_table(root: &RawTable, sources: &Sources, today: Date) -> Compiled {
+    let main = Some(Span::default());
+    let layers =
+        Layers { sources: sources.clone(), root: root.clone(), main_file_span: main, ..Layers::default() };
+    compile_layers(layers, Diagnostics::default(), None, today, |_| ())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,206 @@
+//! What the user has to review before the imported spec is rolled out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use cachewright_diagnostic::{Level, Redaction, Sources, Span, builtin};
+use cachewright_lint::Compiled;
+use cachewright_model::runtime::NetworkMode;
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Setting, UnknownScope};
+
+use super::lines::{LineOutcome, LineReport};
+use super::rendered::Rendered;
+use crate::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Severity {
+    /// A guess, or a difference that comes with any spec.
+    Warning,
+    /// The spec lost a setting or a login, or does not pass `check`.
+    Error,
+    /// A part of the input could not be read.
+    Unknown,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Note {
+    pub severity: Severity,
+    pub message: String,
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // It also becomes a comment, which cannot have control characters.
+        write!(f, "{}: {}", self.severity, self.message.replace(char::is_control, " "))
+    }
+}
+
+impl Note {
+    pub(super) fn warning(message: impl Into<String>) -> Self {
+        Note { severity: Severity::Warning, message: message.into() }
+    }
+
+    pub(super) fn at(severity: Severity, sources: &Sources, span: Span, message: &str) -> Self {
+        let position = sources.locate(span);
+        Note { severity, message: format!("{}:{}: {message}", position.file, position.start.line) }
+    }
+}
+
+/// One note for the settings of a line that differ in the same way.
+pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
+    let mut names: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for line in lines {
+        if let Some(severity) = line.outcome.severity() {
+            let is_lost_login = line.is_login && severity != Severity::Warning;
+            names
+                .entry((&line.file, line.line, line.outcome, severity, is_lost_login))
+                .or_default()
+                .push(&line.name);
+        }
+    }
+    names.into_iter().map(|((file, line, outcome, severity, is_lost_login), names)| {
+        let (verb, names) = (if names.len() == 1 { "is" } else { "are" }, names.join("`, `"));
+        let message = match outcome {
+            LineOutcome::Added => format!("the spec adds `{names}`"),
+            _ if is_lost_login => format!("a login is lost: `{names}` {verb} {outcome}"),
+            _ => format!("`{names}` {verb} {outcome}"),
+        };
+        Note { severity, message: format!("{file}:{line}: {message}") }
+    })
+}
+
+/// What the readers could not read, or found wrong.
+pub(super) fn from_readers(stack: &Stack, secret_spans: &[Span]) -> Vec<Note> {
+    let (sources, mut notes) = (&stack.sources, Vec::new());
+    let redaction = Redaction::new(sources, secret_spans);
+    for unknown in stack.servers.iter().flat_map(|server| &server.unknowns) {
+        let effect = match unknown.scope {
+            UnknownScope::AnySetting | UnknownScope::AnyLine => "lack settings, users and passwords",
+            _ => "be incomplete",
+        };
+        let message = format!("the spec may {effect}: {}", redaction.redact_message(&unknown.reason));
+        notes.push(Note::at(Severity::Unknown, sources, unknown.span, &message));
+    }
+    for diagnostic in stack.diagnostics.iter() {
+        let is_unknown = diagnostic.rule == builtin::PARTLY_CHECKED;
+        let severity = if is_unknown { Severity::Unknown } else { severity(diagnostic.level) };
+        let message = redaction.redact_message(&diagnostic.title).into_owned();
+        notes.push(match diagnostic.span() {
+            Some(span) => Note::at(severity, sources, span, &message),
+            None => Note { severity, message },
+        });
+    }
+    notes
+}
+
+/// What `check` reports for the spec.
+pub(super) fn from_check(compiled: &Compiled) -> impl Iterator<Item = Note> {
+    compiled.diagnostics.iter().map(|diagnostic| Note {
+        severity: severity(diagnostic.level),
+        message: format!("`check` reports {}: {}", diagnostic.rule.name, diagnostic.title),
+    })
+}
+
+fn severity(level: Level) -> Severity {
+    if level == Level::Error { Severity::Error } else { Severity::Warning }
+}
+
+/// Containers can fill a variable of the same name from different sources.
+pub(super) fn shared_variables(
+    instances: &[ImportedInstance<'_>],
+    nodes: &BTreeMap<usize, Rendered<'_>>,
+    secrets: &ImportedSecrets,
+) -> Vec<Note> {
+    let mut deployments: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    let mut ambiguous = BTreeSet::new();
+    for (index, Rendered { node, .. }) in
+        nodes.iter().filter(|(_, rendered)| matches!(rendered.node, AnyNode::Server(..)))
+    {
+        if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
+            deployments.entry(name).or_default().insert(node.group_dir());
+            ambiguous.extend(instances[*index].has_unidentified_source(name).then_some(name.as_str()));
+        }
+    }
+    deployments
+        .retain(|name, sharing| sharing.len() > 1 && secrets.variables().all(|(known, _)| known != *name));
+    let note = |name: &str| Note {
+        severity: if ambiguous.contains(name) { Severity::Unknown } else { Severity::Warning },
+        message: format!("several deployments use `{name}`: rename it where the passwords differ"),
+    };
+    deployments.into_keys().map(note).collect()
+}
+
+/// What comparing settings does not show about one server.
+pub(super) fn about_server(
+    instance: &ImportedInstance<'_>,
+    instances: &[ImportedInstance<'_>],
+    node: Option<&Rendered<'_>>,
+    sources: &Sources,
+) -> Vec<Note> {
+    let (server, mut notes) = (instance.server, Vec::new());
+    let mut add =
+        |severity, message: &str| notes.push(Note::at(severity, sources, server.declaration.span, message));
+    match node.map(|node| node.snapshot.target) {
+        None => add(Severity::Error, "this server is not in the spec"),
+        Some(target)
+            if (target.engine, target.versions) != (instance.target.engine, instance.target.versions) =>
+        {
+            let message = format!(
+                "the spec runs this server on {} {}, like its peers",
+                target.engine.title(),
+                target.versions
+            );
+            add(Severity::Warning, &message);
+        }
+        Some(_) => {}
+    }
+    if server.kind == ConfigKind::Server
+        && !instance.text_setting(&["dir"]).is_some_and(|dir| dir.starts_with('/'))
+    {
+        add(
+            Severity::Warning,
+            "set `data-dir` to what `CONFIG GET dir` shows, or the server starts without its data",
+        );
+    }
+    let is_expanded = |span| sources.line(sources.resolve(span)).contains('$');
+    if instance.text_setting(&["requirepass"]).as_deref() == Some("")
+        && instance.config.get("requirepass").is_some_and(|password| is_expanded(password.span))
+    {
+        add(
+            Severity::Unknown,
+            "its password variable is empty here, so the spec has no login: add one if you set it",
+        );
+    }
+    if instance.config.get("enable-sasl").is_some() {
+        add(
+            Severity::Unknown,
+            "the spec requires a SASL login, but has no accounts: set them up on the host",
+        );
+    }
+    if instance.config.get("auth-file").is_some() {
+        add(Severity::Warning, "the spec refers to the `auth-file`, but does not create it");
+    }
+    let mut renames = server.lines().filter(|(_, line)| line.has_name("rename-command"));
+    if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
+        add(Severity::Warning, "everyone who can read the spec knows the new names in `rename-command`");
+    }
+    let network = server.runtime.as_ref().and_then(|runtime| runtime.network);
+    if instances.len() > 1 && network.is_some_and(|network| network.value == NetworkMode::Host) {
+        add(
+            Severity::Warning,
+            "it uses the host network: make sure that its `address` is that of the machine",
+        );
+    }
+    if let Some(note) = server.runtime.as_ref().and_then(|runtime| runtime.operator_users_note) {
+        add(Severity::Warning, note);
+    }
+    if server.kind == ConfigKind::Sentinel && server.live.is_some() && instance.may_need_login(instances) {
+        add(
+            Severity::Unknown,
+            "a login may be lost: running sentinels do not show `auth-pass`, so set their `auth`",
+        );
+    }
+    notes
+}

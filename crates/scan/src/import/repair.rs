@@ -1,0 +1,77 @@
+//! Removes what a spec cannot have, and allows the warnings that the servers already run with.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, RuleGroup, Sources, Span};
+use cachewright_lint::rules::{memcached_everywhere, open_memcached, open_udp, unseen_include};
+use cachewright_model::spec::Date;
+use cachewright_model::spec::raw::{RawTable, RawValue};
+
+use super::compile_table;
+use crate::{SpecDraft, set_path};
+
+/// The base limit on repair rounds. Several are needed, because some errors only appear once others are gone. Each node
+/// adds one more round, because a diagnostic that several deployments share is reported for one at a time.
+const BASE_ROUNDS: usize = 8;
+
+/// Returns the names of the rules that it allowed. What it removes shows up in the comparison with the input.
+pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> BTreeSet<&'static str> {
+    let mut allowed = BTreeSet::new();
+    for _ in 0..BASE_ROUNDS + draft.nodes.len() {
+        let (before, diagnostics) =
+            (draft.root.clone(), compile_table(&draft.root, sources, today).diagnostics);
+        let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+        for span in errors.filter_map(Diagnostic::span).filter(|span| span.start < span.end) {
+            remove_entries(&mut draft.root, span);
+        }
+        if draft.root == before {
+            // One rule can report both errors and warnings.
+            let has_error =
+                |rule| diagnostics.iter().any(|other| other.rule == rule && other.level == Level::Error);
+            for diagnostic in
+                diagnostics.iter().filter(|found| may_allow(found.rule) && !has_error(found.rule))
+            {
+                allow(draft, diagnostic);
+                allowed.insert(diagnostic.rule.name);
+            }
+        }
+        if draft.root == before {
+            break;
+        }
+    }
+    allowed
+}
+
+fn may_allow(rule: &'static Rule) -> bool {
+    let is_about_security = matches!(rule.group, RuleGroup::Security | RuleGroup::Acl)
+        || [open_memcached::RULE, open_udp::RULE, memcached_everywhere::RULE, unseen_include::RULE]
+            .contains(&rule);
+    rule.is_lint() && rule.level != Level::Error && !is_about_security
+}
+
+fn allow(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
+    let record = diagnostic.owner.as_ref().and_then(|owner| {
+        let is_sentinels = matches!(owner, Owner::Sentinels(_));
+        draft
+            .nodes
+            .keys()
+            .find(|(section, name, _)| name == owner.name() && (*section == "sentinels") == is_sentinels)
+    });
+    let record = record.map(|(section, name, _)| vec![*section, name]).unwrap_or_default();
+    for (key, value) in [("level", "allow"), ("reason", "imported")] {
+        let path = [&record[..], &["lints", diagnostic.rule.name, key]].concat();
+        set_path(&mut draft.root, &path, RawValue::Text(value.to_owned()));
+    }
+}
+
+/// Removes the entries that were copied from `span`.
+fn remove_entries(table: &mut RawTable, span: Span) {
+    let contains =
+        |outer: Span| outer.source == span.source && outer.start <= span.start && span.end <= outer.end;
+    table.entries.retain(|_, entry| !contains(entry.key_span) && !contains(entry.value.span));
+    for entry in table.entries.values_mut() {
+        if let RawValue::Table(inner) = &mut entry.value.value {
+            remove_entries(inner, span);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Turns a path from the command line into a spec or into the configuration of existing servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::Edit;
+use cachewright_lint::fix::EditedFile;
+use cachewright_lint::{Compiled, compile, compile_modified, fix};
+use cachewright_model::placement::repin;
+use cachewright_model::spec::Date;
+use cachewright_servers::catalog::Release;
+
+use super::discover::{Discovery, discover};
+use super::existing::check_stack;
+use crate::files::{self, AccessPolicy, ConfinedReader, Excludes};
+use crate::{ExistingServer, Loader, Stack};
+
+pub struct Input {
+    name: PathBuf,
+    pub reader: ConfinedReader,
+    /// The servers that the input configures. Empty for a spec.
+    pub stack: Stack,
+}
+
+impl Input {
+    /// An input that must be a spec. Read errors become diagnostics when it is compiled.
+    pub fn spec(path: &Path, policy: AccessPolicy<'_>) -> Self {
+        Input {
+            name: ConfinedReader::input_name(path).to_owned(),
+            reader: ConfinedReader::for_inputs(&[path], policy),
+            stack: Stack::default(),
+        }
+    }
+
+    /// Reads an input of any kind.
+    pub fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
+        Input::spec(path, policy).with_servers()
+    }
+
+    /// Like [`Self::detect`], but `path` may also be `REVISION:PATH`.
+    pub fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
+        let (reader, name) =
+            ConfinedReader::for_revision_or_path(path, policy).map_err(|error| error.to_string())?;
+        Input { name, reader, stack: Stack::default() }.with_servers()
+    }
+
+    fn with_servers(mut self) -> Result<Self, String> {
+        let paths = [self.name.clone()];
+        let found = discover(&self.reader, &paths, &Excludes::default());
+        if found.named_specs.is_empty() {
+            self.stack = merge_stacks(found, &self.reader, &paths)?;
+            if self.is_spec() {
+                return Err(format!(
+                    "{} describes a managed service: convert it with `cachewright import` first",
+                    self.name.display()
+                ));
+            }
+        }
+        Ok(self)
+    }
+
+    pub fn name(&self) -> &Path {
+        &self.name
+    }
+
+    pub fn is_spec(&self) -> bool {
+        self.stack.servers.is_empty()
+    }
+
+    pub fn compile(&self, today: Date) -> Compiled {
+        compile(&self.name, &self.reader, today)
+    }
+
+    /// Compiles the spec with its pins adapted to added and removed hosts and shards.
+    pub fn compile_repinned(&self, today: Date) -> Compiled {
+        compile_modified(&self.name, &self.reader, today, |spec| {
+            for cluster in spec.redis.iter_mut().chain(spec.valkey.iter_mut()) {
+                repin(&mut cluster.value);
+            }
+        })
+    }
+
+    /// Edits the compiled spec in memory.
+    pub fn edit(&self, compiled: Compiled, edits: &[Edit], today: Date) -> Option<fix::EditedSpec> {
+        fix::edit_and_fix(&self.name, compiled, edits, &self.reader, today)
+    }
+}
+
+/// Reads the servers in files and directories as one stack. Fails if there are paths, but no servers.
+pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, String> {
+    read_stack_with(&ConfinedReader::for_inputs(paths, policy), paths)
+}
+
+fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+    merge_stacks(discover(reader, paths, &Excludes::default()), reader, paths)
+}
+
+fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+    if let Some(error) = found.errors.into_iter().next() {
+        return Err(error);
+    }
+    if let Some(spec) = found.named_specs.first() {
+        return Err(format!("{} is not the configuration of a server", spec.display()));
+    }
+    // Spans must refer to one set of sources, so the groups are read again.
+    let files = reader.server_config_reader();
+    let (mut loader, mut servers, mut seen) = (Loader::new(&files), Vec::new(), BTreeSet::new());
+    for (group, _) in found.stacks {
+        let mut more = group.read_into(&mut loader);
+        more.retain(|server| !seen.contains(&server.declaration));
+        seen.extend(more.iter().map(|server| server.declaration.clone()));
+        servers.extend(more);
+    }
+    for file in &found.unread {
+        loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));
+    }
+    if servers.is_empty() && !loader.has_caches() && !paths.is_empty() {
+        let names: Vec<_> =
+            paths.iter().map(|path| ConfinedReader::input_name(path).to_string_lossy()).collect();
+        let reason = loader.diagnostics.iter().next().map(|diagnostic| format!(": {}", diagnostic.title));
+        return Err(format!(
+            "no Redis, Valkey or memcached server found in {}{}",
+            names.join(", "),
+            reason.unwrap_or_default()
+        ));
+    }
+    Ok(loader.finish(servers))
+}
+
+/// Checks a server's command line. It may refer to the same files as an input in the current directory.
+pub fn check_command(
+    command: &str,
+    policy: AccessPolicy<'_>,
+    release: Option<Release>,
+    today: Date,
+) -> Compiled {
+    let reader = ConfinedReader::for_inputs(&["."], policy);
+    let reader = reader.server_config_reader();
+    let mut loader = Loader::new(&reader);
+    let server = ExistingServer::from_command_line(command, &mut loader);
+    check_stack(&loader.finish(vec![server]), release, today)
+}
+
+/// Writes edited specs back to the files that they were read from.
+pub fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, EditedFile>) -> Result<(), String> {
+    files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
+}
+
+impl fix::CanonicalReader for ConfinedReader {
+    fn canonical_path(&self, path: &Path) -> PathBuf {
+        self.resolve(path).unwrap_or_else(|_| path.to_owned())
+    }
+}

@@ -1,0 +1,167 @@
+//! What every reader gets, and what it returns.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
+pub(crate) use cachewright_model::spec::normalize;
+use cachewright_model::spec::{FileReader, MemoryFiles};
+use cachewright_servers::text::code_lines;
+
+use super::process::ClientChanges;
+use super::{ExistingServer, InputFormat, ManagedCache, readers};
+
+/// Servers whose files belong together, such as those of one Compose project.
+#[derive(Debug, Clone, Default)]
+pub struct Stack {
+    pub sources: Sources,
+    pub servers: Vec<ExistingServer>,
+    pub caches: Vec<ManagedCache>,
+    /// What the readers found wrong, such as invalid YAML.
+    pub diagnostics: Diagnostics,
+}
+
+impl Stack {
+    /// Reads the first of these `(path, text)` pairs. It may refer to the others.
+    pub fn from_memory(files: &[(&str, &str)]) -> Self {
+        let memory = MemoryFiles::new(files);
+        let mut loader = Loader::new(&memory);
+        let servers = files.first().map(|(path, text)| loader.read_input(Path::new(path), text));
+        loader.finish(servers.unwrap_or_default())
+    }
+}
+
+/// The files that inputs may refer to.
+pub(crate) trait RepositoryFiles {
+    /// Fails unless the file looks like `kind`, because diagnostics may quote it.
+    fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError>;
+
+    /// The files below a directory, as relative paths. `None` if it is not a readable directory.
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>>;
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FileKind {
+    ServerConfig,
+    Script,
+    /// Compose, Kubernetes or Kustomize YAML, a Dockerfile or a unit.
+    Manifest,
+    /// Any text, such as an env file or a password file. It is never printed.
+    Confidential,
+}
+
+/// No message quotes the file.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("it is not in the repository")]
+    NotFound,
+    /// It exists, but does not look like the requested [`FileKind`].
+    #[error("{0}")]
+    WrongKind(String),
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// A file for a reader.
+#[derive(Debug, Clone)]
+pub(crate) struct InputFile {
+    pub path: PathBuf,
+    pub text: MappedText,
+}
+
+impl InputFile {
+    pub(super) fn dir(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+}
+
+/// Loads the files of one [`Stack`], each of them once.
+pub(crate) struct Loader<'a> {
+    pub files: &'a dyn RepositoryFiles,
+    pub sources: Sources,
+    pub diagnostics: Diagnostics,
+    pub(super) caches: Vec<ManagedCache>,
+    /// The work spent on following scripts, which is limited for the whole stack.
+    pub(super) script_work: usize,
+    /// Collected until all servers of a group are read.
+    pub(super) client_changes: ClientChanges,
+    loaded: BTreeMap<PathBuf, MappedText>,
+}
+
+impl<'a> Loader<'a> {
+    pub(crate) fn new(files: &'a dyn RepositoryFiles) -> Self {
+        Loader {
+            files,
+            sources: Sources::default(),
+            diagnostics: Diagnostics::default(),
+            caches: Vec::new(),
+            script_work: 0,
+            client_changes: ClientChanges::default(),
+            loaded: BTreeMap::new(),
+        }
+    }
+
+    /// The servers in a file of any format.
+    pub(crate) fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
+        let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
+        let input = self.add(path, text);
+        self.read_group(format, &[input])
+    }
+
+    /// The servers in files that belong together.
+    pub(crate) fn read_group(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
+        let mut servers = readers::read(format, inputs, self);
+        std::mem::take(&mut self.client_changes).apply_to(&mut servers);
+        servers
+    }
+
+    /// Registers a file that the caller has read.
+    pub(crate) fn add(&mut self, path: &Path, text: &str) -> InputFile {
+        let path = normalize(path);
+        let text = self.loaded.entry(path.clone()).or_insert_with(|| {
+            let id = self.sources.add_with_syntax(path.to_string_lossy(), text, Syntax::RedisConf);
+            self.sources.mapped_source(id)
+        });
+        InputFile { text: text.clone(), path }
+    }
+
+    /// Reads a file that an input names at `reference`. Confidential text is located there, so that no diagnostic
+    /// points into it.
+    pub(crate) fn load(
+        &mut self,
+        path: &Path,
+        kind: FileKind,
+        reference: Span,
+    ) -> Result<InputFile, ReadError> {
+        let path = normalize(path);
+        if kind == FileKind::Confidential {
+            let text = MappedText::new(self.files.read_as(&path, kind)?, reference, Provenance::Confidential);
+            let names =
+                code_lines(&text).filter_map(|line| line.split_once(['=', ':'])?.0.split_whitespace().last());
+            self.sources.confidential_variables.extend(names.map(str::to_owned));
+            return Ok(InputFile { path, text });
+        }
+        match self.loaded.get(&path) {
+            Some(text) => Ok(InputFile { text: text.clone(), path }),
+            None => Ok(self.add(&path, &self.files.read_as(&path, kind)?)),
+        }
+    }
+
+    pub(crate) fn has_caches(&self) -> bool {
+        !self.caches.is_empty()
+    }
+
+    pub(crate) fn finish(self, servers: Vec<ExistingServer>) -> Stack {
+        Stack { sources: self.sources, servers, caches: self.caches, diagnostics: self.diagnostics }
+    }
+}
+
+impl RepositoryFiles for MemoryFiles {
+    fn read_as(&self, path: &Path, _: FileKind) -> Result<String, ReadError> {
+        self.read(path).map_err(|_| ReadError::NotFound)
+    }
+
+    fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
+        self.list(dir).ok().filter(|_| self.read(dir).is_err())
+    }
+}

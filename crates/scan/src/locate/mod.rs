@@ -1,0 +1,67 @@
+//! Moves findings from the text that a server reads to the files that the user wrote, and leaves behind what must not
+//! be printed.
+
+mod confidential;
+mod fixes;
+mod notation;
+
+use cachewright_diagnostic::{Diagnostic, Location, Sources, Span};
+use cachewright_lint::silence::{has_ignore_comment, silence};
+use cachewright_lint::{CheckedServer, Compiled, merge_duplicates};
+
+use self::confidential::ConfidentialValues;
+use crate::Stack;
+
+pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
+    let sources = &checked.sources;
+    let confidential = ConfidentialValues::new(stack);
+    checked.diagnostics.retain_mut(|diagnostic| {
+        diagnostic.server = diagnostic.server.or_else(|| owning_server(diagnostic, stack));
+        let server = diagnostic.server.map(|index| &stack.servers[index]);
+        if let Some(server) = server {
+            diagnostic.location = Location::Span(diagnostic.span().unwrap_or(server.declaration.span));
+            diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
+        }
+        confidential.remove_from(diagnostic, server, sources);
+        let is_assumed = |row: &CheckedServer| {
+            row.is_release_assumed && server.is_none_or(|server| server.declaration.span == row.name.span)
+        };
+        fixes::translate(diagnostic, stack, checked.servers.iter().any(is_assumed));
+        resolve_spans(diagnostic, sources);
+        true
+    });
+    silence(checked, |diagnostic, sources| {
+        let declaration = diagnostic.server.map(|index| stack.servers[index].declaration.span);
+        has_ignore_comment(diagnostic.rule, diagnostic.span().into_iter().chain(declaration), sources)
+    });
+    checked.diagnostics = merge_duplicates(std::mem::take(&mut checked.diagnostics));
+    checked.silenced = merge_duplicates(std::mem::take(&mut checked.silenced));
+}
+
+/// For the findings of readers: the server that reads the text, or else the last one that is declared above it.
+fn owning_server(diagnostic: &Diagnostic, stack: &Stack) -> Option<usize> {
+    let Some(span) = diagnostic.span() else { return (stack.servers.len() == 1).then_some(0) };
+    let reader = stack.servers.iter().position(|server| server.docs.iter().any(|(id, _)| *id == span.source));
+    let declarations = stack.servers.iter().map(|server| server.declaration.span).zip(0..);
+    let above = declarations.filter(|(other, _)| other.source == span.source && other.start <= span.start);
+    reader.or_else(|| Some(above.max()?.1))
+}
+
+fn resolve_spans(diagnostic: &mut Diagnostic, sources: &Sources) {
+    diagnostic.resolve_spans(sources);
+    if let Location::Span(span) = &mut diagnostic.location {
+        *span = first_line(*span, sources);
+    }
+    for related in &mut diagnostic.related {
+        related.span = first_line(related.span, sources);
+    }
+    diagnostic.related.dedup();
+}
+
+/// A whole YAML block or script would bury the finding, and can hold anybody's secrets.
+fn first_line(span: Span, sources: &Sources) -> Span {
+    let text = sources.slice(span);
+    let start = span.start as usize + text.len() - text.trim_start().len();
+    let line = text.trim_start().lines().next();
+    line.map_or(span.shrink_to_start(), |line| Sources::span(span.source, start..start + line.len()))
+}

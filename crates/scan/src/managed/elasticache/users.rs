@@ -1,0 +1,133 @@
+//! The users and the AUTH token of a cache.
+
+use std::ops::RangeInclusive;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::spec::{Platform, is_name};
+use cachewright_servers::catalog::{Engine, Release};
+
+use super::{Module, mistake, newest, reference_path};
+use crate::managed::resources::{Argument, Resource, UNKNOWN, blocks, text};
+use crate::managed::{ManagedCache, Property};
+use crate::yaml::Yaml;
+
+const PASSWORD_LENGTH: RangeInclusive<usize> = 16..=128;
+
+impl<'a> Module<'a> {
+    pub(super) fn users(&mut self, cache: &mut ManagedCache, body: &Yaml) {
+        let token = [&body["auth_token"], &body["auth_token_wo"]]
+            .into_iter()
+            .find(|token| !token.is_null() && token.as_str() != Some(""));
+        if let Some(token) = token {
+            self.check_password(token);
+            // Modules pass `null` if there is no TLS. A generated text only has this for a token that exists.
+            let is_generated =
+                token.as_str().and_then(reference_path).is_some_and(|path| path.starts_with("random_"));
+            let is_certain = text(token).known().is_some() || token.as_str() == Some(UNKNOWN) || is_generated;
+            if is_certain {
+                cache.set(&["config", "requirepass"], cache.password("default", 0), body.span);
+            } else {
+                cache.unknown(Property::Password.name(), body.span, String::new());
+            }
+        }
+        let groups = body["user_group_ids"].one_or_many();
+        match groups.iter().map(|group| self.members(group)).collect::<Option<Vec<_>>>() {
+            Some(users) => users.concat().into_iter().for_each(|user| self.add_user(cache, user)),
+            None => {
+                cache.unknown(Property::Users.name(), body["user_group_ids"].span, "its users are not known");
+            }
+        }
+    }
+
+    /// `None` unless all are known.
+    fn members(&self, reference: &Yaml) -> Option<Vec<&'a Resource>> {
+        let group = self.resolve(reference, "user_group", "user_group_id")?;
+        let users =
+            group.body["user_ids"].one_or_many().iter().map(|user| self.resolve(user, "user", "user_id"));
+        users
+            .collect::<Option<Vec<_>>>()
+            .filter(|users| !users.is_empty() && self.all("user_group_association").next().is_none())
+    }
+
+    /// A stand-in cache for each user of no known cache.
+    pub(super) fn unattached_users(&mut self, caches: &[ManagedCache]) -> Vec<ManagedCache> {
+        let attached: Vec<_> = caches.iter().flat_map(|cache| &cache.user_spans).collect();
+        let users = self.all("user").filter(|user| !attached.contains(&&user.name.span()));
+        let stand_in = |user: &'a Resource| {
+            // A Valkey cache also takes the users of Redis.
+            let version = newest(|version| version.engine == Engine::Valkey)?;
+            let name = Spanned::new(user.name.as_str(), user.name.span());
+            let mut cache = ManagedCache::new(
+                name,
+                Platform::Elasticache,
+                Release { engine: version.engine, versions: version.version },
+            );
+            cache.is_server = false;
+            cache.set_text(&["version"], &version.version.to_string(), name.span);
+            cache.set_topology(None, Spanned::new(0, name.span));
+            self.add_user(&mut cache, user);
+            Some(cache)
+        };
+        users.filter_map(stand_in).collect()
+    }
+
+    fn add_user(&mut self, cache: &mut ManagedCache, user: &Resource) {
+        cache.user_spans.push(user.name.span());
+        let body = &user.body;
+        let mode = blocks(&body["authentication_mode"]).first().unwrap_or(body);
+        let passwords =
+            [&body["passwords"], &mode["passwords"], &body["passwords_wo"]].map(Yaml::one_or_many);
+        let passwords = passwords.into_iter().find(|list| !list.is_empty()).unwrap_or_default();
+        for password in passwords {
+            self.check_password(password);
+        }
+        let (Argument::Known(access), name) =
+            (text(&body["access_string"]), text(&body["user_name"]).known())
+        else {
+            return cache.unknown(
+                Property::Users.name(),
+                body["access_string"].span,
+                "the permissions of a user are not known",
+            );
+        };
+        let name = name.filter(|name| is_name(name)).map_or_else(
+            || {
+                cache.unknown(
+                    Property::Users.name(),
+                    user.name.span(),
+                    "the name of a user is not known, or is not valid in a spec",
+                );
+                format!("user-{}", cache.user_spans.len())
+            },
+            |name| name.value.to_owned(),
+        );
+        if mode["type"].as_str() == Some("iam") {
+            cache.unknown(
+                Property::Users.name(),
+                mode["type"].span,
+                format!("`{name}` logs in with IAM, which a spec cannot express"),
+            );
+        }
+        let is_open = body["no_password_required"].is_true()
+            || mode["type"].as_str().is_some_and(|kind| kind.starts_with("no-password"));
+        let is_enabled = access.split_whitespace().rfind(|word| ["on", "off"].contains(word)) == Some("on");
+        let rules = access.split_whitespace().filter(|word| !["on", "off"].contains(word));
+        // A stand-in has the wrong engine for a user without a password.
+        let rules: Vec<&str> =
+            rules.chain((is_open && is_enabled && cache.is_server).then_some("nopass")).collect();
+        let rules = if rules.is_empty() { "-@all".to_owned() } else { rules.join(" ") };
+        cache.add_user(&name, Spanned::new(&rules, access.span), is_enabled, passwords.len());
+    }
+
+    fn check_password(&mut self, password: &Yaml) {
+        if let Some(password) =
+            text(password).known().filter(|password| !PASSWORD_LENGTH.contains(&password.len()))
+        {
+            self.diagnostics.push(mistake(
+                password.span,
+                "a password on ElastiCache has 16 to 128 characters",
+                "generate one, and pass it in as a variable",
+            ));
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Parses Terraform's own syntax into the tree of its JSON syntax. An expression that is not a literal becomes `${…}`.
+
+use cachewright_diagnostic::MappedText;
+use hcl_edit::Span as _;
+use hcl_edit::expr::Expression;
+use hcl_edit::structure::{Block, Body};
+
+use super::resources::Resource;
+use crate::yaml::{Yaml, YamlValue};
+
+/// The parser recurses at each of these, and has no limit of its own.
+const NESTING_CHARACTERS: &[u8] = b"([{?!-+*/%<>&|=";
+const MAX_NESTING_CHARACTERS: usize = 30_000;
+/// Measured in a debug build, which needs the most. Pages that are never touched cost nothing.
+const STACK_PER_LEVEL: usize = 64 << 10;
+/// Deeper blocks and lists have nothing that we read.
+const MAX_DEPTH: usize = 4;
+
+/// Fails with the offset of a syntax error, or `None` if the file is too large.
+pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, Option<usize>> {
+    let levels = text.bytes().filter(|byte| NESTING_CHARACTERS.contains(byte)).count();
+    if levels > MAX_NESTING_CHARACTERS {
+        return Err(None);
+    }
+    let parse = || {
+        let body: Body =
+            text.parse().map_err(|error: hcl_edit::parser::Error| Some(error.location().offset()))?;
+        let resource = |block: &Block| {
+            let [kind, name] = block.labels.as_slice() else { return None };
+            let name = text.slice(name.span()?).with_text(name.as_str());
+            Some(Resource { kind: kind.as_str().to_owned(), name, body: mapping(text, block, 0) })
+        };
+        Ok(body.get_blocks("resource").filter_map(resource).collect())
+    };
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new()
+            .stack_size((levels + 32) * STACK_PER_LEVEL)
+            .spawn_scoped(scope, parse);
+        thread.ok().and_then(|thread| thread.join().ok()).unwrap_or(Err(None))
+    })
+}
+
+fn node(source: &MappedText, value: YamlValue) -> Yaml {
+    Yaml { value, span: source.span(), tag: None }
+}
+
+/// Nested blocks of one type become a list.
+fn mapping(text: &MappedText, block: &Block, depth: usize) -> Yaml {
+    let at = |range: Option<std::ops::Range<usize>>| text.slice(range.unwrap_or_default());
+    let attributes = block
+        .body
+        .attributes()
+        .map(|attribute| (at(attribute.key.span()), value(text, &attribute.value, depth)));
+    let mut entries: Vec<(MappedText, Yaml)> = attributes.collect();
+    let mut lists: Vec<(MappedText, Vec<Yaml>)> = Vec::new();
+    for inner in block.body.blocks().filter(|_| depth < MAX_DEPTH) {
+        let key = at(inner.ident.span());
+        if let ("dynamic", [label]) = (inner.ident.as_str(), inner.labels.as_slice()) {
+            entries.push((
+                key.with_text(format!("dynamic {}", label.as_str())),
+                node(&key, YamlValue::Scalar(key.with_text("${dynamic}"))),
+            ));
+            continue;
+        }
+        let item = mapping(text, inner, depth + 1);
+        match lists.iter_mut().find(|(other, _)| other.as_str() == key.as_str()) {
+            Some((_, items)) => items.push(item),
+            None => lists.push((key, vec![item])),
+        }
+    }
+    entries.extend(
+        lists.into_iter().map(|(key, items)| (key.clone(), node(&key, YamlValue::Sequence(items.into())))),
+    );
+    node(&at(block.ident.span()), YamlValue::Mapping(entries.into()))
+}
+
+fn value(text: &MappedText, expression: &Expression, depth: usize) -> Yaml {
+    let source = text.slice(expression.span().unwrap_or_default());
+    let scalar = |text: &str| YamlValue::Scalar(source.with_text(text));
+    let value = match expression {
+        Expression::Null(_) => YamlValue::Null,
+        Expression::Bool(_) | Expression::Number(_) => scalar(&source),
+        Expression::String(string) => scalar(string.value()),
+        Expression::StringTemplate(_) if source.contains("${") => scalar(source.trim_matches('"')),
+        Expression::Array(items) if depth < MAX_DEPTH => {
+            YamlValue::Sequence(items.iter().map(|item| value(text, item, depth + 1)).collect())
+        }
+        _ => scalar(&format!("${{{}}}", source.as_str())),
+    };
+    node(&source, value)
+}

@@ -1,0 +1,315 @@
+//! A container as Compose, Kubernetes or a Dockerfile declares it, and the servers that it starts.
+
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{MappedText, Span, Spanned, Syntax};
+use cachewright_model::runtime::{Mount, NetworkMode, Platform, ProbeKind, Runtime, Storage, Workload};
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::Engine;
+use cachewright_servers::catalog::image::{Product, is_tool_name};
+
+use super::container_image::ContainerImage;
+use super::shell::Invocation;
+use super::{Environment, FileSystem, Process, image_script, inspect, shell};
+use crate::format::mentions_server;
+use crate::server::{exits_immediately, server_binary};
+use crate::{ConfigKind, ExistingServer, FileKind, Loader};
+
+/// An image's scripts and the user's may call each other without end.
+const MAX_SCRIPT_CALLS: usize = 16;
+/// Parts of the commands that start services, whose own configuration we do not read.
+const SERVICE_MANAGERS: [&str; 7] =
+    ["supervisord", "s6-svscan", "runsvdir", "my_init", "/init", "service ", "systemd"];
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Container {
+    /// The service, or the workload and container, where it is declared. All pods of a template have the same.
+    pub name: MappedText,
+    /// For a Dockerfile, the base image.
+    pub image: MappedText,
+    /// Whether a Dockerfile adds to `image`.
+    pub is_built: bool,
+    /// The server whose package the Dockerfile installs.
+    pub installed_engine: Option<Engine>,
+    /// Whether it looks like a sidecar or a web application, so that only a command can show it to be a server.
+    pub is_likely_client: bool,
+    /// `None` keeps the image's. Setting it also discards the image's command.
+    pub entrypoint: Option<Vec<MappedText>>,
+    pub command: Option<Vec<MappedText>>,
+    pub env: Environment,
+    pub files: FileSystem,
+    pub working_dir: Option<PathBuf>,
+    /// Every DNS name and IP address of this container or pod, the most specific first.
+    pub addresses: Vec<String>,
+    pub exec_probes: Vec<ExecProbe>,
+    pub runtime: Runtime,
+    pub unknowns: Vec<Unknown>,
+}
+
+/// A health check that runs a command in the container.
+#[derive(Debug, Clone)]
+pub(crate) struct ExecProbe {
+    pub kind: ProbeKind,
+    pub args: Vec<MappedText>,
+    pub span: Span,
+}
+
+/// Where a container's command leads.
+#[derive(Default)]
+struct Startup {
+    server_calls: Vec<Invocation>,
+    unfollowed: Vec<Unknown>,
+    remote_changes: Vec<Unknown>,
+    /// The paths of the image's own scripts that ran.
+    image_scripts: Vec<MappedText>,
+}
+
+impl Container {
+    /// Empty for applications, sidecars and clients.
+    pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+        let image = ContainerImage::new(&self);
+        if image.product.is_none() && !self.is_built && !self.mentions_server() {
+            return Vec::new();
+        }
+        let mut startup = self.start(&image, loader);
+        let names_server =
+            self.command.iter().flatten().take(1).any(|program| server_binary(program).is_some());
+        if startup.server_calls.is_empty() && names_server && !startup.unfollowed.is_empty() {
+            // An entrypoint that cannot be read most likely ends by running the command.
+            let reasons = startup
+                .unfollowed
+                .into_iter()
+                .map(|unknown| Unknown { scope: UnknownScope::AnyLine, ..unknown });
+            let unknowns = self.unknowns.iter().cloned().chain(reasons).collect();
+            return Container { entrypoint: self.command.clone(), command: None, unknowns, ..self }
+                .servers(loader);
+        }
+        if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
+            // Outside a pod, a client has no local server, so its host is one that we could not read.
+            let is_sidecar = self.runtime.platform == Platform::Kubernetes && self.runtime.network.is_some();
+            let host = self.addresses.first().filter(|_| is_sidecar);
+            loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
+            return self.unread_server(&image, startup, loader).into_iter().collect();
+        }
+        startup.server_calls.iter().map(|call| self.server(&image, &startup, call, loader)).collect()
+    }
+
+    /// Notes what a command that runs after the start changes on the server.
+    pub(crate) fn run_hook(&mut self, args: Vec<MappedText>, loader: &mut Loader<'_>) {
+        if !args.is_empty() {
+            let hook = Process { args, ..self.process(&ContainerImage::new(self)) };
+            self.unknowns.extend(shell::trace(hook, &|_| false, loader).remote_changes);
+        }
+    }
+
+    /// The state in which an init container or a `RUN` instruction exits.
+    pub(crate) fn run_to_completion(&self, loader: &mut Loader<'_>) -> Process {
+        let process = self.process(&ContainerImage::new(self));
+        shell::trace(Process { args: self.own_args().cloned().collect(), ..process }, &|_| false, loader).end
+    }
+
+    pub(super) fn own_args(&self) -> impl Iterator<Item = &MappedText> {
+        self.entrypoint.iter().chain(&self.command).flatten()
+    }
+
+    /// Saves following the scripts of every application.
+    fn mentions_server(&self) -> bool {
+        let mut texts = self.own_args().chain([&self.name]);
+        texts.any(|text| Engine::ALL.iter().any(|engine| text.contains(engine.name())))
+    }
+
+    fn process(&self, image: &ContainerImage<'_>) -> Process {
+        let image_dir = image.facts.and_then(|facts| facts.working_dir.clone()).unwrap_or_else(|| "/".into());
+        let mut files = self.files.clone();
+        files.is_stock_image = image.stock().is_some();
+        let fixed = self.runtime.mounts.iter().filter(|mount| mount.is_read_only || mount.is_single_file);
+        files.fixed_paths = fixed.map(|mount| mount.path.clone()).collect();
+        Process {
+            args: image.args(),
+            env: self.env.clone(),
+            files,
+            working_dir: self.working_dir.clone().unwrap_or(image_dir),
+            unknowns: self.unknowns.clone(),
+        }
+    }
+
+    /// Alternates between the user's scripts and the image's until only servers are left.
+    fn start(&self, image: &ContainerImage<'_>, loader: &mut Loader<'_>) -> Startup {
+        let script_at = |path: &str| image.facts?.script_at(path);
+        let is_target = |path: &str| server_binary(path).is_some() || script_at(path).is_some();
+        let mut startup = Startup::default();
+        let mut pending =
+            vec![Invocation { process: self.process(image), is_last_command: true, shell_parent: None }];
+        while let Some(parent) = pending.pop() {
+            let trace = shell::trace(parent.process, &is_target, loader);
+            startup.unfollowed.extend(trace.unfollowed);
+            startup.remote_changes.extend(trace.remote_changes);
+            for mut call in trace.invocations {
+                call.is_last_command &= parent.is_last_command;
+                call.shell_parent = parent.shell_parent.or(call.shell_parent);
+                let program = call.process.args.first().cloned().unwrap_or_default();
+                match script_at(&program).zip(image.spanned_facts()) {
+                    Some(_) if startup.image_scripts.len() == MAX_SCRIPT_CALLS => {
+                        let reason = format!(
+                            "it exceeds cachewright's limit of {MAX_SCRIPT_CALLS} calls of an entrypoint"
+                        );
+                        startup.unfollowed.push(Unknown::new(
+                            UnknownScope::AnySetting,
+                            program.span(),
+                            reason,
+                        ));
+                    }
+                    Some((steps, facts)) => {
+                        image_script::run(steps, facts, image.release, &mut call.process, loader);
+                        startup.image_scripts.push(program);
+                        pending.push(call);
+                    }
+                    None if exits_immediately(&call.process.args) => {}
+                    None => startup.server_calls.push(call),
+                }
+            }
+        }
+        startup
+    }
+
+    fn server(
+        &self,
+        image: &ContainerImage<'_>,
+        startup: &Startup,
+        call: &Invocation,
+        loader: &mut Loader<'_>,
+    ) -> ExistingServer {
+        let mut server = ExistingServer::for_program(&self.name, &call.process.args);
+        self.attach(&mut server, image);
+        server.has_modules =
+            image.loads_modules() && server.kind == ConfigKind::Server && !startup.image_scripts.is_empty();
+        let unread = server.load(&call.process, loader);
+        if let Some(facts) =
+            image.stock().filter(|_| call.process.files.is_stock_image && call.process.unknowns.is_empty())
+        {
+            loader.diagnostics.extend(unread.iter().find_map(|file| self.diagnose_missing(file, facts)));
+        }
+        image.complete(&mut server, loader);
+
+        let mut runtime = server.runtime.take().unwrap_or_default();
+        runtime.is_last_command = call.is_last_command;
+        runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
+        runtime.declares_default_user = server.declares_default_user();
+        runtime.image_directives = inspect::image_directives(&server, image.span, &loader.sources);
+        let probes = self.exec_probes.iter();
+        runtime
+            .probes
+            .extend(probes.filter_map(|probe| probe.analyze(self.process(image), &self.addresses, loader)));
+        if startup.server_calls.len() > 1 {
+            runtime.network.get_or_insert(Spanned::new(NetworkMode::Shared, self.name.span()));
+        }
+        // A custom image has its own working directory.
+        runtime.working_dir.take_if(|_| image.facts.is_none() && self.working_dir.is_none());
+        let scripted = image
+            .facts
+            .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())));
+        runtime.flags_variable = scripted.and_then(|facts| facts.flags_variable.as_deref());
+        runtime.primary_password_variable = scripted
+            .and_then(|facts| facts.primary_variables.as_ref())
+            .and_then(|(host, password)| call.process.env.contains(host).then_some(password.as_str()));
+        if startup.server_calls.len() == 1
+            && server.unknowns.iter().all(|unknown| unknown.scope == UnknownScope::Version)
+        {
+            runtime.unused_variables = unused_variables(&call.process.env);
+            // Whoever runs an image may give it another command.
+            let unused = self.unused_config_files(&server, loader);
+            runtime.unused_config_files =
+                if runtime.platform == Platform::Image { Vec::new() } else { unused };
+            runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
+            if image.facts.is_some() && runtime.has_known_mounts() {
+                let unset = self.diagnose_unset_password(&call.process, &loader.sources);
+                runtime.has_unset_password = unset.is_some();
+                loader.diagnostics.extend(unset);
+            }
+            let is_official = image.stock().is_some_and(|facts| facts.own_files.is_empty());
+            if is_official && runtime.has_known_mounts() && self.starts_server_directly() {
+                runtime.missing_dirs = inspect::missing_dirs(&server, &call.process.files);
+            }
+        }
+        server.runtime = Some(runtime);
+        server
+    }
+
+    /// The server that the image is for, unless the container evidently does something else.
+    fn unread_server(
+        &self,
+        image: &ContainerImage<'_>,
+        startup: Startup,
+        loader: &mut Loader<'_>,
+    ) -> Option<ExistingServer> {
+        let is_job =
+            self.runtime.workload.is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
+        let is_client = is_job || self.name.rsplit('/').next().is_some_and(is_tool_name);
+        let runs_services = |unknown: &Unknown| {
+            let command = loader.sources.slice(unknown.span);
+            mentions_server(command) || SERVICE_MANAGERS.iter().any(|name| command.contains(name))
+        };
+        let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
+        let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {
+            Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
+            Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
+        };
+        if self.is_likely_client && supervised.is_none()
+            || self.own_args().next().is_some() && (is_client || !may_start_server)
+        {
+            return None;
+        }
+        loader.diagnostics.extend(image.facts.and_then(|_| self.diagnose_program()));
+        let is_sentinel =
+            self.own_args().chain([&self.name, &self.image]).any(|text| text.contains("sentinel"));
+        let mut server = ExistingServer::unread(&self.name, engine, is_sentinel, loader);
+        self.attach(&mut server, image);
+        server.unknowns = [self.unknowns.clone(), startup.unfollowed].concat();
+        let mut may_edit_lines = false;
+        // Whatever starts the server probably gives it the one file that is there for it, perhaps after editing it.
+        if let [file] = &self.unused_config_files(&server, loader)[..]
+            && let Ok(text) = self.files.read(file, FileKind::ServerConfig, loader)
+            && engine.is_some_and(|engine| engine != Engine::Memcached)
+        {
+            server.add_config(&text, Syntax::RedisConf, &self.process(image), loader);
+            may_edit_lines = true;
+        }
+        image.complete(&mut server, loader);
+        for unknown in server
+            .unknowns
+            .iter_mut()
+            .filter(|unknown| may_edit_lines && unknown.scope == UnknownScope::AnySetting)
+        {
+            unknown.scope = UnknownScope::AnyLine;
+        }
+        let hides_settings =
+            |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);
+        server.unknowns.iter().any(hides_settings).then_some(server)
+    }
+
+    /// Gives a server what follows from the container alone.
+    fn attach(&self, server: &mut ExistingServer, image: &ContainerImage<'_>) {
+        // Valkey also installs itself as `redis-server`.
+        if let Some(Product::Engine(engine)) = image.product
+            && (engine == Engine::Memcached) == (server.kind == ConfigKind::Memcached)
+        {
+            server.engine = Some(engine);
+            server.release = image.release.map(|release| Spanned::new(release, image.span));
+        }
+        let mut runtime = Runtime { image: image.spanned_facts(), ..self.runtime.clone() };
+        if let Some(path) = image.facts.and_then(|facts| facts.volume.clone())
+            && runtime.platform == Platform::Docker
+            && runtime.mounts.iter().all(|mount| mount.path != path)
+        {
+            runtime.mounts.push(Mount::new(path, Storage::Ephemeral, image.span));
+        }
+        server.addresses.clone_from(&self.addresses);
+        server.runtime = Some(runtime);
+    }
+}
+
+fn unused_variables(env: &Environment) -> Vec<Spanned<String>> {
+    let unused =
+        env.variables.iter().filter(|(_, variable)| !variable.is_used && !variable.value.trim().is_empty());
+    unused.filter_map(|(name, variable)| Some(Spanned::new(name.clone(), variable.declared_at?))).collect()
+}

@@ -1,0 +1,132 @@
+//! What a container's image reference tells us about its server.
+
+use cachewright_diagnostic::{MappedText, Span, Spanned};
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::image::{Image, ImageReference, Product, is_tool_name};
+use cachewright_servers::catalog::{Engine, Release};
+
+use super::Container;
+use crate::{ExistingServer, Loader};
+
+const DEFAULT_PORTS: [u16; 3] = [6379, 26379, 11211];
+
+pub(super) struct ContainerImage<'a> {
+    container: &'a Container,
+    reference: ImageReference<'a>,
+    pub span: Span,
+    /// `None` for a custom image.
+    pub facts: Option<&'static Image>,
+    /// What the image is for, going by its name.
+    pub product: Option<Product>,
+    pub release: Option<Release>,
+}
+
+impl<'a> ContainerImage<'a> {
+    pub(super) fn new(container: &'a Container) -> Self {
+        let reference = ImageReference::parse(&container.image);
+        // Bitnami's charts set this variable, and only work with copies of Bitnami's images.
+        let is_bitnami_chart = container.env.variables.contains_key("BITNAMI_DEBUG");
+        let facts = reference.image_in("bitnami").filter(|_| is_bitnami_chart).or_else(|| reference.image());
+        let named =
+            facts.map(|facts| Product::Engine(facts.engine)).or_else(|| Product::from_name(reference.name));
+        let release = match named {
+            Some(Product::Engine(engine)) => facts
+                .map_or_else(|| reference.custom_versions(engine), |facts| reference.versions(facts))
+                .map(|versions| Release { engine, versions }),
+            _ => None,
+        };
+        let is_opaque = container.is_built || reference.name.is_empty() || reference.name.starts_with('$');
+        let has_server_port = container.runtime.ports.iter().any(|port| DEFAULT_PORTS.contains(&port.target));
+        let may_be_server = is_opaque || has_server_port && !is_tool_name(reference.name);
+        let product = named.or_else(|| Product::from_name(&container.name).filter(|_| may_be_server));
+        ContainerImage { container, reference, span: container.image.span(), facts, product, release }
+    }
+
+    /// The facts, if the image is certainly unmodified.
+    pub(super) fn stock(&self) -> Option<&'static Image> {
+        self.facts.filter(|_| !self.container.is_built && !self.reference.is_in_private_registry())
+    }
+
+    /// The container's command line.
+    pub(super) fn args(&self) -> Vec<MappedText> {
+        let word = |text: &String| MappedText::derived(text, self.span);
+        let command = self.container.command.clone().unwrap_or_default();
+        let prefix = match (&self.container.entrypoint, self.facts, self.product) {
+            (Some(entrypoint), ..) => entrypoint.clone(),
+            (None, Some(facts), _) => facts
+                .entrypoint
+                .iter()
+                .chain(command.is_empty().then_some(&facts.command))
+                .map(word)
+                .collect(),
+            (None, None, Some(Product::Engine(engine)))
+                if command
+                    .first()
+                    .is_some_and(|first| first.starts_with('-') || first.ends_with(".conf")) =>
+            {
+                let suffix = if engine == Engine::Memcached { "" } else { "-server" };
+                vec![word(&format!("{engine}{suffix}"))]
+            }
+            _ => Vec::new(),
+        };
+        [prefix, command].concat()
+    }
+
+    pub(super) fn loads_modules(&self) -> bool {
+        let since = self.facts.and_then(|facts| facts.modules_since);
+        since.is_some_and(|since| self.release.is_none_or(|release| release.versions.first >= since))
+    }
+
+    /// Adds the image's defaults to a server that has its own settings, and what is unknown about the image.
+    pub(super) fn complete(&self, server: &mut ExistingServer, loader: &mut Loader<'_>) {
+        let Some(facts) = self.facts.filter(|facts| Some(facts.engine) == server.engine) else {
+            return self.complete_custom(server);
+        };
+        if let Some(defaults) = &facts.compiled_defaults {
+            server.add_defaults(&MappedText::derived(defaults, self.span), loader);
+        }
+        if self.release.is_none() && !self.reference.is_rolling() {
+            server.unknowns.push(self.unknown_version());
+        }
+    }
+
+    fn complete_custom(&self, server: &mut ExistingServer) {
+        if let Some(Product::Fork(title)) = self.product {
+            let reason = format!("it runs {title}, which cachewright does not support");
+            let scopes = [UnknownScope::AnyLine, UnknownScope::Version, UnknownScope::Runtime];
+            server.unknowns = scopes.map(|scope| Unknown::new(scope, self.span, &reason)).into();
+            return;
+        }
+        let reason = match self.container.image.known() {
+            Some(_) => "cachewright does not know what its image does at start",
+            None => "its image is only known at run time",
+        };
+        let is_managed = self.container.runtime.is_managed;
+        let ignores_default_mode = server.engine == Some(Engine::Memcached)
+            || server
+                .lines()
+                .any(|(_, line)| line.has_name("protected-mode") || line.has_name("requirepass"));
+        if self.container.entrypoint.is_none() {
+            server.unknowns.push(Unknown::new(UnknownScope::AnySetting, self.span, reason));
+        } else if !ignores_default_mode && !is_managed {
+            let scope = UnknownScope::Setting("protected-mode".to_owned());
+            server.unknowns.push(Unknown::new(
+                scope,
+                self.span,
+                "its image may have protected mode on or off",
+            ));
+        }
+        if server.release.is_none() && !(is_managed && self.reference.is_rolling()) {
+            server.unknowns.push(self.unknown_version());
+        }
+    }
+
+    fn unknown_version(&self) -> Unknown {
+        Unknown::new(UnknownScope::Version, self.span, "its image tag does not show the server's version")
+            .help("pass the version with `--version`")
+    }
+
+    pub(super) fn spanned_facts(&self) -> Option<Spanned<&'static Image>> {
+        self.facts.map(|facts| Spanned::new(facts, self.span))
+    }
+}

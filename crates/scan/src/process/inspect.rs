@@ -1,0 +1,77 @@
+//! Facts for the runtime rules that need a server's source maps or its container's files, which a model does not have.
+
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use cachewright_diagnostic::{Provenance, Sources, Span};
+use regex::bytes::Regex;
+
+use super::{Container, FileSystem, LookupError};
+use crate::ExistingServer;
+use crate::server::server_binary;
+
+/// Where Linux packages create a directory named after the server. The official images do not.
+const PACKAGE_PARENTS: [&str; 4] = ["/var/lib", "/var/log", "/var/run", "/run"];
+
+/// A whole argument such as `${name}`, `$(NAME)` or `$REDIS_PASSWORD`. A real password may look like `$ECRET`.
+static VARIABLE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r#"(?-u)^>?["']?\$(\{\w+(:?[-?].*)?\}|\(\w+\)|\(cat .*\)|[A-Z]+_[A-Z_]+|PASSWORD)["']?$"#).ok()
+});
+
+/// The names of the directives that come from the image at `image`.
+pub(super) fn image_directives(server: &ExistingServer, image: Span, sources: &Sources) -> Vec<Span> {
+    let names = server.lines().map(|(id, line)| Sources::span(id, line.name.span.range()));
+    names.filter(|name| sources.resolve(*name) == image).collect()
+}
+
+pub(super) fn unexpanded_passwords(server: &ExistingServer, sources: &Sources) -> Vec<Span> {
+    let last = |name: &str| server.lines().filter(|(_, line)| line.setting_name() == name).last();
+    let passwords =
+        ["requirepass", "masterauth", "primaryauth", "sentinel auth-pass"].into_iter().filter_map(last);
+    let lines = passwords.chain(server.lines().filter(|(_, line)| line.has_name("user")));
+    let args = lines.flat_map(|(id, line)| line.args.iter().map(move |arg| (id, arg)));
+    args.filter(|(_, arg)| VARIABLE.as_ref().is_some_and(|variable| variable.is_match(&arg.value)))
+        .map(|(id, arg)| Sources::span(id, arg.span.range()))
+        // A Secret with such a value is a template for the deployment pipeline.
+        .filter(|span| sources.mapped(*span).provenance() < Provenance::Confidential)
+        .collect()
+}
+
+/// Only valid for an unchanged official image.
+pub(super) fn missing_dirs(server: &ExistingServer, files: &FileSystem) -> Vec<(&'static str, PathBuf)> {
+    let is_absent = |dir: &Path| {
+        matches!(files.lookup(dir), Err(LookupError::NotMounted)) && files.entries_below(dir).next().is_none()
+    };
+    let missing = |directive: &'static str| {
+        let (_, line) = server.last_line(&[directive])?;
+        let path = PathBuf::from(line.args.first()?.to_string_lossy().as_ref());
+        let dir = if directive == "dir" { path.as_path() } else { path.parent()? };
+        let name = PACKAGE_PARENTS.iter().find_map(|parent| dir.strip_prefix(parent).ok())?;
+        let is_from_package = name.starts_with("redis") || name.starts_with("valkey");
+        // /var/run is a link to /run.
+        let alias = dir
+            .strip_prefix("/var")
+            .map_or_else(|_| Path::new("/var/run").join(name), |rest| Path::new("/").join(rest));
+        (is_from_package && is_absent(dir) && is_absent(&alias)).then(|| (directive, dir.to_owned()))
+    };
+    ["dir", "logfile", "unixsocket"].into_iter().filter_map(missing).collect()
+}
+
+impl Container {
+    /// Whether none of the user's scripts, which could create directories, runs first.
+    pub(super) fn starts_server_directly(&self) -> bool {
+        self.own_args().next().is_none_or(|first| {
+            let is_config =
+                Path::new(first.as_str()).extension().is_some_and(|extension| extension == "conf");
+            is_config || first.starts_with('-') || server_binary(first).is_some()
+        })
+    }
+
+    /// Alpine's `sh` replaces itself with the last command of `-c`. Debian's does not.
+    pub(super) fn execs_implicitly(&self, command: Span) -> bool {
+        let contains =
+            |span: Span| span.source == command.source && (span.start..=span.end).contains(&command.start);
+        self.own_args().any(|arg| arg.parts().any(|part| contains(part.span())))
+            && self.image.contains("alpine")
+    }
+}

@@ -1,0 +1,79 @@
+//! Works out how a health check calls `redis-cli`.
+
+use cachewright_diagnostic::MappedText;
+use cachewright_model::is_loopback;
+use cachewright_model::runtime::{Probe, ProbeAction};
+
+use super::{ExecProbe, Process, shell};
+use crate::Loader;
+
+const DEFAULT_PORT: u16 = 6379;
+const PASSWORD_VARIABLES: [&str; 2] = ["REDISCLI_AUTH", "VALKEYCLI_AUTH"];
+const OWN_HOSTNAMES: [&str; 2] = ["${hostname}", "${HOSTNAME}"];
+
+impl ExecProbe {
+    /// `None` unless it makes exactly one call, to its own container, and fails if that cannot connect.
+    pub(super) fn analyze(
+        &self,
+        container: Process,
+        addresses: &[String],
+        loader: &mut Loader<'_>,
+    ) -> Option<Probe> {
+        let text = self.args.iter().map(MappedText::as_str).collect::<Vec<_>>().join(" ");
+        let text = text.trim_end().trim_end_matches("|| exit 1");
+        if text.contains("||") || text.contains("exit 0") {
+            return None;
+        }
+        let is_client =
+            |program: &str| matches!(program.rsplit('/').next(), Some("redis-cli" | "valkey-cli"));
+        let process = Process { args: self.args.clone(), ..container };
+        let trace = shell::trace(process, &is_client, loader);
+        let [call] = <[_; 1]>::try_from(trace.invocations).ok().filter(|_| trace.unfollowed.is_empty())?;
+        let action = read_call(call.process, addresses, checks_reply(text))?;
+        Some(Probe { kind: self.kind, action, span: self.span })
+    }
+}
+
+/// Without `-e`, the client exits with 0 after an error reply (measured on Redis 6.0 to 8.10 and Valkey 9.1).
+fn checks_reply(command: &str) -> Option<bool> {
+    let command = command.to_ascii_lowercase();
+    if command.contains("noauth") || command.contains("authentication") || !command.contains("-cli ") {
+        None
+    } else if command.contains("pong") {
+        Some(true)
+    } else {
+        (!command.contains(['|', '[', '='])).then_some(false)
+    }
+}
+
+fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<bool>) -> Option<ProbeAction> {
+    let mut logs_in = PASSWORD_VARIABLES.iter().any(|name| call.env.read(name).is_some());
+    let (mut port, mut uses_tls) = (DEFAULT_PORT, false);
+    let is_local = |host: &str| {
+        is_loopback(host)
+            || OWN_HOSTNAMES.contains(&host)
+            || addresses.iter().any(|own| own.split('.').next() == Some(host))
+    };
+    let mut args = call.args.iter().skip(1);
+    // Options after the command are sent to the server as its arguments.
+    let command = loop {
+        match args.next()?.known()? {
+            "-p" => port = args.next()?.known()?.parse().ok()?,
+            "-h" => _ = args.next().filter(|host| is_local(host))?,
+            "-a" | "--pass" => {
+                logs_in =
+                    args.next().is_some_and(|password| !password.is_empty() && !password.starts_with("$("));
+            }
+            "--tls" => uses_tls = true,
+            "-e" => checks_reply = checks_reply.and(Some(true)),
+            "-n" | "-t" | "--user" | "--cert" | "--key" | "--cacert" | "--cacertdir" | "--sni" => {
+                _ = args.next()?;
+            }
+            "-c" | "--raw" | "--no-raw" | "--no-auth-warning" | "--insecure" => {}
+            option if option.starts_with('-') => return None,
+            command => break command.to_ascii_lowercase(),
+        }
+    };
+    logs_in |= matches!(command.as_str(), "auth" | "hello" | "quit");
+    Some(ProbeAction::Cli { port, uses_tls, logs_in, checks_reply })
+}

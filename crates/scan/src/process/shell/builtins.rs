@@ -1,0 +1,263 @@
+//! Assignments, functions, and the commands that change the shell itself.
+
+use cachewright_diagnostic::MappedText;
+
+use super::facts::FACTS;
+use super::state::{Binding, Interpreter, Jump, STEP, Status};
+use super::syntax::Redirect;
+use super::text::{has_flag, is_placeholder, join_words, operands, strs};
+use super::word::{Part, Word};
+
+impl Interpreter<'_, '_> {
+    pub(super) fn simple_command(&mut self, words: &[Word], redirects: &[Redirect]) {
+        let (assignments, words) =
+            words.split_at(words.iter().take_while(|word| word.assigned_name().is_some()).count());
+        let Some((first, rest)) = words.split_first() else {
+            for word in assignments {
+                self.assign(word);
+            }
+            if !assignments
+                .iter()
+                .flat_map(|word| &word.parts)
+                .any(|(part, _)| matches!(part, Part::Output(_)))
+            {
+                self.state.status = Some(true);
+            }
+            return self.redirected(redirects, |_| {});
+        };
+        match first.unquoted() {
+            Some("[[") => self.state.status = self.conditional(&rest[..rest.len().saturating_sub(1)]),
+            Some(name @ ("export" | "local" | "declare" | "typeset" | "readonly")) => {
+                self.declare(name, rest);
+            }
+            Some("exec") if rest.is_empty() => {
+                for redirect in redirects {
+                    self.open_descriptor(redirect);
+                }
+            }
+            _ if matches!(first.parts[..], [(Part::Arithmetic(_), _)]) => {
+                self.state.status = self.expand_string(first).known().map(|value| value != "0");
+            }
+            _ => {
+                let args = self.expand_words(words);
+                self.redirected(redirects, |shell| {
+                    shell.state.status = shell.with_locals(|shell| {
+                        for (name, word) in
+                            assignments.iter().filter_map(|word| Some((word.assigned_name()?, word)))
+                        {
+                            shell.shadow(name);
+                            shell.assign(word);
+                            shell.export(name);
+                        }
+                        shell.nested(|shell| shell.call(&args))
+                    });
+                });
+            }
+        }
+    }
+
+    fn assign(&mut self, word: &Word) {
+        let Some(name) = word.assigned_name() else { return };
+        if let [(Part::Literal(target), _), (Part::Array(elements), _)] = &word.parts[..] {
+            let mut values = if target.ends_with("+=") { self.values(name) } else { Vec::new() };
+            for element in elements {
+                let is_quoted = element.parts.iter().all(|(_, is_quoted)| *is_quoted);
+                for field in self.expand_words(std::slice::from_ref(element)) {
+                    let is_one_word = is_quoted
+                        || !is_placeholder(&field)
+                        || values.last().is_some_and(|last| last.starts_with('-'));
+                    values.push(if is_one_word { field } else { self.any_arguments() });
+                }
+            }
+            return self.set(name, values);
+        }
+        let text = self.expand_string(word);
+        let values = match text.get(name.len()..).and_then(|rest| rest.split_once('=')) {
+            Some(("", value)) => vec![text.slice_ref(value)],
+            Some(("+", value)) => vec![[self.value(name), text.slice_ref(value)].into_iter().collect()],
+            _ => vec![self.any_arguments()],
+        };
+        self.set(name, values);
+    }
+
+    fn declare(&mut self, builtin: &str, words: &[Word]) {
+        let options: String = words.iter().filter_map(|word| word.unquoted()?.strip_prefix('-')).collect();
+        let is_local = !matches!(builtin, "export" | "readonly") && !options.contains('g');
+        let exports = builtin == "export" || options.contains('x');
+        // Attributes such as `-i` and `-n` change what an assignment means.
+        let has_attributes = options.contains(['i', 'l', 'u', 'n', 'A']);
+        let declare = |shell: &mut Self, word: &Word| {
+            let Some(name) = word.assigned_name().or(word.unquoted()) else {
+                return shell.forget_variables();
+            };
+            if is_local {
+                shell.shadow(name);
+            }
+            shell.assign(word);
+            if has_attributes {
+                shell.forget(name);
+            } else if builtin == "local" && word.assigned_name().is_none() {
+                shell.set(name, Vec::new());
+            }
+            if exports {
+                shell.export(name);
+            }
+        };
+        for word in words {
+            if word.assigned_name().is_some() {
+                declare(self, word);
+            } else {
+                for field in operands(&self.expand_words(std::slice::from_ref(word))) {
+                    declare(self, &Word::literal(field));
+                }
+            }
+        }
+        self.state.status = Some(true);
+    }
+
+    /// After code that may have set any variable.
+    fn forget_variables(&mut self) {
+        self.spend_on_process();
+        self.state.scope.unread_source = Some(self.span);
+        let assigned = self.state.scope.variables.keys().map(ToString::to_string);
+        let names: Vec<String> = assigned.chain(self.initial_env.variables.keys().cloned()).collect();
+        names
+            .iter()
+            .filter(|name| !matches!(name.as_str(), "@" | "0" | "PWD"))
+            .for_each(|name| self.forget(name));
+    }
+
+    fn call(&mut self, args: &[MappedText]) -> Status {
+        let Some((name, rest)) = args.split_first() else { return Some(true) };
+        // Finding a program takes many lookups.
+        self.spend(16 * STEP);
+        if name.as_str() != "exit" {
+            self.outlive_calls();
+        }
+        match self.state.scope.functions.get(name.as_str()).cloned() {
+            Some(Some(body)) => {
+                self.shadow("@");
+                self.set("@", rest.to_vec());
+                self.catch(Jump::Return, |shell| shell.command(&body));
+                self.state.status
+            }
+            Some(None) => self.unknown_script("this function has more than one definition"),
+            None => self.builtin(args, rest),
+        }
+    }
+
+    fn builtin(&mut self, args: &[MappedText], rest: &[MappedText]) -> Status {
+        let status = rest.first().map_or(self.state.status, |code| code.known().map(|code| code == "0"));
+        match strs(args)[..] {
+            ["exit", ..] => self.jump(Jump::Exit, status),
+            ["return", ..] => self.jump(Jump::Return, status),
+            ["break"] => self.jump(Jump::Break, Some(true)),
+            ["continue"] => self.jump(Jump::Continue, Some(true)),
+            ["break" | "continue" | "alias", ..] => return self.unknown_script("cannot follow this command"),
+            ["exec", "-a", _, ..] => self.exec(&rest[2..]),
+            ["exec", "--", ..] => self.exec(&rest[1..]),
+            ["exec", _, ..] => self.exec(rest),
+            ["eval", ..] => return self.evaluate(&join_words(rest, " ")),
+            ["." | "source", _, ..] => return self.source(&rest[0], &rest[1..]),
+            ["trap", ..] => self.state.scope.has_trap = true,
+            ["set", ..] => {
+                let parameters = self.shell_options(rest);
+                if !parameters.is_empty() || strs(rest).contains(&"--") {
+                    self.set("@", parameters.to_vec());
+                }
+            }
+            ["shift", ..] => {
+                let (values, count) = (self.values("@"), rest.first().map_or(Ok(1), |count| count.parse()));
+                let values = match count {
+                    Ok(count) => {
+                        let known =
+                            values.iter().take(count).take_while(|value| !self.is_argument_list(value));
+                        values[known.count()..].to_vec()
+                    }
+                    Err(_) => vec![self.any_arguments()],
+                };
+                self.set("@", values);
+            }
+            ["unset", ..] => self
+                .state
+                .scope
+                .variables
+                .extend(rest.iter().map(|name| (name.as_str().into(), Binding::default()))),
+            ["cd" | "pushd" | "popd", ..] => {
+                match operands(rest).first().and_then(|dir| Some((dir, self.resolve(dir)?))) {
+                    Some((dir, path)) => {
+                        let path =
+                            self.loader.sources.tainted_words.restore(dir.with_text(path.to_string_lossy()));
+                        self.set("PWD", vec![path]);
+                    }
+                    None => self.forget("PWD"),
+                }
+            }
+            ["let", ..] => return self.arithmetic(&join_words(rest, " ")).and(None),
+            ["printf", "-v", name, ..] => self.forget(name),
+            [builtin @ ("read" | "getopts" | "mapfile" | "readarray"), ..] => {
+                let is_array = matches!(builtin, "mapfile" | "readarray") || has_flag(rest, 'a');
+                for name in operands(rest) {
+                    let value = if is_array { self.any_arguments() } else { self.any_value(&name) };
+                    self.set(&name, vec![value]);
+                }
+                return None;
+            }
+            // Functions from the libraries of the Bitnami images.
+            ["is_boolean_yes", _] => {
+                return Some(matches!(rest[0].known()?.to_lowercase().as_str(), "1" | "yes" | "true"));
+            }
+            ["retry_while", _, ..] => return self.evaluate(&rest[0]),
+            [name, ..] if FACTS.loggers.contains(name) => {}
+            _ => return self.run(args),
+        }
+        Some(true)
+    }
+
+    /// Applies the options of `set` or `sh`, and returns the other arguments.
+    pub(super) fn shell_options<'args>(&mut self, mut args: &'args [MappedText]) -> &'args [MappedText] {
+        while let [option, rest @ ..] = args
+            && option.starts_with(['-', '+'])
+        {
+            if matches!(option.as_str(), "-" | "--") {
+                return rest;
+            }
+            args = rest;
+            let letters = if option.starts_with("--") { "" } else { option.as_str() };
+            let name = if letters.contains(['o', 'O']) { args.split_off_first() } else { None };
+            if letters.contains('a') || name.is_some_and(|name| name.as_str() == "allexport") {
+                self.state.scope.exports_all = option.starts_with('-');
+            }
+        }
+        args
+    }
+
+    fn exec(&mut self, args: &[MappedText]) {
+        let earlier = self.state.calls.len();
+        let status = self.run(args);
+        self.state.calls.iter_mut().skip(earlier).for_each(|call| call.replaces_shell = true);
+        self.jump(Jump::Exit, status);
+    }
+
+    fn source(&mut self, file: &MappedText, args: &[MappedText]) -> Status {
+        let path = self.find_program(file).or_else(|| self.resolve(file));
+        match self.read_script(file, path.as_deref()) {
+            Ok(script) => {
+                if !args.is_empty() {
+                    self.shadow("@");
+                    self.set("@", args.to_vec());
+                }
+                // Its declarations outlive the `source` command.
+                let locals = self.shadowed.len();
+                self.catch(Jump::Return, |shell| shell.state.status = shell.evaluate(&script));
+                self.shadowed.truncate(locals);
+                self.state.status
+            }
+            Err(_) if FACTS.libraries.contains(file) => Some(true),
+            Err(reason) => {
+                self.forget_variables();
+                self.unknown_script(&reason)
+            }
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! `test`, `[[ … ]]` and arithmetic, in three-valued logic.
+
+use cachewright_diagnostic::{MappedText, Provenance};
+use cachewright_servers::text::shell::is_name_char;
+
+use super::state::{Interpreter, Status};
+use super::text::strs;
+use super::word::Word;
+
+pub(super) fn any(statuses: impl Iterator<Item = Status>) -> Status {
+    let statuses: Vec<Status> = statuses.collect();
+    if statuses.contains(&Some(true)) { Some(true) } else { (!statuses.contains(&None)).then_some(false) }
+}
+
+fn not(status: Status) -> Status {
+    status.map(|status| !status)
+}
+
+/// The position of the last of these binary operators outside parentheses.
+fn find_operator(tokens: &[&str], operators: &[&str]) -> Option<usize> {
+    let mut depth = 0;
+    let position = tokens.iter().rposition(|token| {
+        depth += i32::from(*token == ")") - i32::from(*token == "(");
+        depth == 0 && operators.contains(token)
+    });
+    position.filter(|position| *position > 0)
+}
+
+impl Interpreter<'_, '_> {
+    pub(super) fn matches(&mut self, subject: &MappedText, pattern: &Word) -> Status {
+        let pattern = self.expand_pattern(pattern)?;
+        match pattern.as_str() {
+            "*" => Some(true),
+            "" => not(self.is_nonempty(subject)),
+            // A loop could guess a secret character by character.
+            text if text.contains(['*', '?']) && subject.has(Provenance::Confidential) => None,
+            text => subject
+                .known()
+                .filter(|subject| self.spend(subject.len() * text.len()))
+                .map(|subject| pattern.matches(subject)),
+        }
+    }
+
+    /// The words between `[[` and `]]`.
+    pub(super) fn conditional(&mut self, words: &[Word]) -> Status {
+        let tokens: Vec<&str> = words.iter().map(|word| word.unquoted().unwrap_or_default()).collect();
+        self.logic(&tokens, words, ["||", "&&"], |shell, words| match words {
+            [subject, operator, pattern] if matches!(operator.unquoted(), Some("=" | "==" | "!=")) => {
+                let subject = shell.expand_string(subject);
+                Some(shell.matches(&subject, pattern)? != (operator.unquoted() == Some("!=")))
+            }
+            _ => {
+                let args: Vec<_> = words.iter().map(|word| shell.expand_string(word)).collect();
+                shell.comparison(&args)
+            }
+        })
+    }
+
+    pub(super) fn test(&mut self, args: &[MappedText]) -> Status {
+        self.logic(&strs(args), args, ["-o", "-a"], Self::comparison)
+    }
+
+    /// `tokens` has the text of each operand, and `operators` the spelling of "or" and "and".
+    fn logic<T>(
+        &mut self,
+        tokens: &[&str],
+        operands: &[T],
+        operators: [&str; 2],
+        leaf: fn(&mut Self, &[T]) -> Status,
+    ) -> Status {
+        self.spend_on_splitting(tokens.len());
+        let mut part = |start: usize, end: usize| {
+            self.nested(|shell| shell.logic(&tokens[start..end], &operands[start..end], operators, leaf))
+        };
+        let end = tokens.len();
+        match (tokens, operators.map(|operator| find_operator(tokens, &[operator]))) {
+            ([_] | ["-n" | "-z", _] | [_, "=" | "!=", _], _) => leaf(self, operands),
+            (_, [Some(or), _]) => any([part(0, or), part(or + 1, end)].into_iter()),
+            (_, [_, Some(and)]) => not(any([part(0, and), part(and + 1, end)].into_iter().map(not))),
+            (["!", ..], _) => not(part(1, end)),
+            (["(", .., ")"], _) => part(1, end - 1),
+            _ => leaf(self, operands),
+        }
+    }
+
+    fn comparison(&mut self, args: &[MappedText]) -> Status {
+        match strs(args)[..] {
+            [] => Some(false),
+            [_] | ["-n", _] => self.is_nonempty(args.last()?),
+            ["-z", _] => not(self.is_nonempty(&args[1])),
+            [operator, _] => self.test_file(operator, &args[1]),
+            [a, operator @ ("=" | "==" | "!="), b] => {
+                let differs = match (a, b) {
+                    (_, "") => self.is_nonempty(&args[0])?,
+                    ("", _) => self.is_nonempty(&args[2])?,
+                    _ => args[0].known()? != args[2].known()?,
+                };
+                Some(differs == (operator == "!="))
+            }
+            [a, operator, b] => {
+                let order = a.parse::<i64>().ok()?.cmp(&b.parse().ok()?);
+                match operator {
+                    "-eq" => Some(order.is_eq()),
+                    "-ne" => Some(order.is_ne()),
+                    "-lt" => Some(order.is_lt()),
+                    "-le" => Some(order.is_le()),
+                    "-gt" => Some(order.is_gt()),
+                    "-ge" => Some(order.is_ge()),
+                    _ => None,
+                }
+            }
+            _ => None,
+        }
+    }
+
+    /// Evaluates `+ - * / %`. An expression that assigns makes its variables unknown.
+    pub(super) fn arithmetic(&mut self, expression: &MappedText) -> Option<MappedText> {
+        self.spend_on_splitting(expression.len()).then_some(())?;
+        let chunks = expression
+            .as_bytes()
+            .chunk_by(|a, b| is_name_char(char::from(*a)) && is_name_char(char::from(*b)));
+        let tokens =
+            chunks.filter_map(|chunk| str::from_utf8(chunk).ok()).filter(|token| !token.trim().is_empty());
+        let assigns = ["=", "++", "--"].iter().any(|operator| expression.contains(operator));
+        let mut resolved = Vec::new();
+        for token in tokens {
+            let is_variable = token.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+            if is_variable && assigns {
+                self.forget(token);
+            }
+            resolved.push(if is_variable { self.value(token) } else { expression.slice_ref(token) });
+        }
+        let provenance = resolved.iter().map(MappedText::provenance).fold(Provenance::Derived, Ord::max);
+        Some(MappedText::new(self.calculate(&strs(&resolved))?.to_string(), expression.span(), provenance))
+    }
+
+    fn calculate(&mut self, tokens: &[&str]) -> Option<i64> {
+        let mut part = |tokens: &[&str]| self.nested(|shell| shell.calculate(tokens));
+        let operator = find_operator(tokens, &["+", "-"]).or_else(|| find_operator(tokens, &["*", "/", "%"]));
+        match (tokens, operator) {
+            (_, Some(index)) => {
+                let (a, b) = (part(&tokens[..index])?, part(&tokens[index + 1..])?);
+                match tokens[index] {
+                    "+" => a.checked_add(b),
+                    "-" => a.checked_sub(b),
+                    "*" => a.checked_mul(b),
+                    "/" => a.checked_div(b),
+                    _ => a.checked_rem(b),
+                }
+            }
+            (["(", inner @ .., ")"], _) => part(inner),
+            (["-", operand @ ..], _) => part(operand)?.checked_neg(),
+            ([""], _) => Some(0),
+            ([number], _) => i64::from_str_radix(number, if number.starts_with('0') { 8 } else { 10 }).ok(),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,424 @@
+//! What scripts read from and write to files. A pipe is a file too, so that branches join their output the same way.
+
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::{Unknown, UnknownScope};
+
+use super::expand::is_simple_pattern;
+use super::facts::FACTS;
+use super::state::{Interpreter, STEP, Status, add_unknowns};
+use super::syntax::Redirect;
+use super::text::{base_name, has_flag, printable, quoted};
+use crate::loader::normalize;
+use crate::process::{FileEntry, FileSystem, LookupError};
+use crate::{FileKind, Loader, ReadError};
+
+const MAX_PATH_BYTES: usize = 256;
+
+/// The known lines of a file, and what else may differ.
+#[derive(Clone, Default)]
+pub(super) struct Content {
+    pub text: MappedText,
+    pub unknowns: Vec<Unknown>,
+}
+
+impl From<MappedText> for Content {
+    fn from(text: MappedText) -> Self {
+        Content { text, unknowns: Vec::new() }
+    }
+}
+
+impl From<Content> for FileEntry {
+    fn from(Content { text, unknowns }: Content) -> Self {
+        if unknowns.is_empty() { FileEntry::File(text) } else { FileEntry::Edited(text, unknowns) }
+    }
+}
+
+/// A file of another kind may hold a password, so it is confidential.
+pub(super) fn read(
+    files: &FileSystem,
+    path: &Path,
+    kind: FileKind,
+    loader: &mut Loader<'_>,
+) -> Result<Content, LookupError> {
+    let text = match files.read(path, kind, loader) {
+        Err(LookupError::Unreadable(ReadError::WrongKind(_), _)) => {
+            files.read(path, FileKind::Confidential, loader)
+        }
+        Err(LookupError::NotMounted) if is_absent_from_image(files, path) => Err(LookupError::Missing),
+        result => result,
+    };
+    Ok(Content { text: text?, unknowns: files.unknown_edit(path) })
+}
+
+fn is_absent_from_image(files: &FileSystem, path: &Path) -> bool {
+    let path = path.to_string_lossy();
+    path.starts_with("/tmp/")
+        || files.is_stock_image && (FACTS.empty_paths.contains(&path) || !FACTS.system_paths.contains(&path))
+}
+
+/// What a file has before the command at `span` changes it.
+pub(super) fn existing_content(
+    files: &FileSystem,
+    path: &Path,
+    span: Span,
+    loader: &mut Loader<'_>,
+) -> Content {
+    read(files, path, FileKind::ServerConfig, loader).unwrap_or_else(|error| {
+        let unknown = Unknown::new(
+            UnknownScope::AnySetting,
+            span,
+            format!("cannot read the file that this command changes: {error}"),
+        );
+        Content {
+            text: MappedText::derived("", span),
+            unknowns: if error == LookupError::Missing { Vec::new() } else { vec![unknown] },
+        }
+    })
+}
+
+impl Interpreter<'_, '_> {
+    pub(super) fn resolve(&mut self, name: &MappedText) -> Option<PathBuf> {
+        let dir = if name.starts_with('/') {
+            MappedText::default()
+        } else {
+            self.binding("PWD").values.first()?.clone()
+        };
+        let (dir, name) = (dir.known()?, name.known()?);
+        (dir.len() + name.len() <= MAX_PATH_BYTES).then(|| normalize(&Path::new(dir).join(name)))
+    }
+
+    /// Resolves a path that is written to. If it is unknown, any file in its known directory may change.
+    pub(super) fn destination(&mut self, name: &MappedText) -> Option<PathBuf> {
+        let path = self.resolve(name);
+        if path.is_none() {
+            let known: MappedText = name.parts().take_while(|part| part.known().is_some()).collect();
+            let dir = known.rfind('/').and_then(|end| self.resolve(&known.slice(0..end + 1)));
+            let unknown =
+                Unknown::new(UnknownScope::AnyLine, self.span, "cannot tell which file this command changes");
+            self.taint_below(&dir.unwrap_or_default(), Some(&unknown));
+        }
+        path.filter(|path| !path.starts_with("/proc") && path.parent() != Some(Path::new("/dev")))
+    }
+
+    /// `None` if the file does not exist. One that cannot be read is a placeholder.
+    pub(super) fn read_file(&mut self, name: &MappedText) -> Option<Content> {
+        let content = match name.as_str() {
+            "-" | "/dev/stdin" => self.stdin.clone().unwrap_or_default(),
+            "" => return None,
+            "/dev/null" => Content::default(),
+            "/etc/hostname" | "/proc/sys/kernel/hostname" => {
+                MappedText::from_iter([self.value("HOSTNAME"), self.text("\n")]).into()
+            }
+            _ => match self
+                .resolve(name)
+                .map(|path| read(&self.state.files, &path, FileKind::ServerConfig, self.loader))
+            {
+                Some(Ok(content)) => content,
+                Some(Err(LookupError::Missing)) => return None,
+                _ => MappedText::unknown(printable(name).map_or("file", base_name), name.span()).into(),
+            },
+        };
+        self.spend(content.text.heap_size()).then_some(content)
+    }
+
+    pub(super) fn store(&mut self, path: &Path, entry: FileEntry) {
+        self.state.deleted.remove(path);
+        if let Some(link) = self.notes.links.get(path) {
+            self.state.files.insert(link, entry.clone(), self.span);
+        }
+        self.state.files.insert(path, entry, self.span);
+    }
+
+    pub(super) fn append(&mut self, path: &Path, more: Content) {
+        if !self.spend(more.text.heap_size() + STEP) {
+            return;
+        }
+        let mut content = if self.state.deleted.contains(path) {
+            Content::default()
+        } else {
+            existing_content(&self.state.files, path, self.span, self.loader)
+        };
+        self.spend(content.text.heap_size());
+        content.text.push(&more.text);
+        add_unknowns(&mut content.unknowns, more.unknowns);
+        self.store(path, content.into());
+    }
+
+    /// Opens a file for writing.
+    pub(super) fn create(&mut self, name: &MappedText, appends: bool) -> Option<PathBuf> {
+        let path = self.destination(name)?;
+        if !appends {
+            self.store(&path, FileEntry::File(self.text("")));
+        }
+        Some(path)
+    }
+
+    pub(super) fn temporary_file(&mut self, entry: FileEntry) -> MappedText {
+        let name = format!("/tmp/tmp.{}", self.span.start);
+        self.store(Path::new(&name), entry);
+        self.text(name)
+    }
+
+    pub(super) fn print(&mut self, content: Content) {
+        if let Some(path) = self.stdout.clone() {
+            self.append(&path, content);
+        }
+    }
+
+    pub(super) fn print_line(&mut self, mut line: MappedText) {
+        line.push_str("\n");
+        self.print(line.into());
+    }
+
+    /// The output of a subshell.
+    pub(super) fn capture(&mut self, run: impl FnOnce(&mut Self)) -> Content {
+        let pipe = PathBuf::from(format!("/proc/pipe/{}", self.depth));
+        self.store(&pipe, FileEntry::File(self.text("")));
+        let stdout = self.stdout.replace(pipe.clone());
+        self.nested(|shell| shell.subshell(run));
+        self.outlive_calls();
+        self.stdout = stdout;
+        let output = existing_content(&self.state.files, &pipe, self.span, self.loader);
+        self.state.files.remove(&pipe);
+        output
+    }
+
+    pub(super) fn redirected(&mut self, redirects: &[Redirect], run: impl FnOnce(&mut Self)) {
+        let outer = (self.stdin.clone(), self.stdout.clone(), self.stderr.clone());
+        for redirect in redirects {
+            let target = self.expand_string(&redirect.target);
+            match (redirect.descriptor, redirect.operator) {
+                (None | Some(0), "<") => self.stdin = self.read_file(&target),
+                (None | Some(0), "<<" | "<<-") => self.stdin = Some(target.into()),
+                (None | Some(0), "<<<") => {
+                    self.stdin = Some(MappedText::from_iter([target, self.text("\n")]).into());
+                }
+                (None | Some(0), "<&") => self.stdin = Some(self.any_value("input").into()),
+                (Some(2), _) => self.stderr = self.stdout.clone().filter(|_| target.as_str() == "1"),
+                (None | Some(1), ">&") if target.as_str() == "2" => self.stdout.clone_from(&self.stderr),
+                _ if target.as_str() == "/dev/stdout" => {}
+                (None | Some(1), ">&") => self.stdout = self.stdout.take().filter(|_| target.as_str() == "1"),
+                (None | Some(1), ">" | ">|" | "&>") => self.stdout = self.create(&target, false),
+                (None | Some(1), ">>" | "&>>") => self.stdout = self.create(&target, true),
+                _ => self.open_descriptor(redirect),
+            }
+        }
+        run(self);
+        (self.stdin, self.stdout, self.stderr) = outer;
+    }
+
+    /// Writes through `exec >` or a numbered descriptor are not followed.
+    pub(super) fn open_descriptor(&mut self, redirect: &Redirect) {
+        if redirect.operator.ends_with('>') {
+            let target = self.expand_string(&redirect.target);
+            self.edit(&target, "this redirection");
+        }
+    }
+
+    pub(super) fn edit(&mut self, name: &MappedText, editor: &str) {
+        let Some(path) = self.destination(name) else { return };
+        let unknown = Unknown::new(
+            UnknownScope::AnyLine,
+            self.span,
+            format!("{editor} changes {}", quoted(name, "its file")),
+        );
+        if self.is_directory(&path) {
+            self.taint_below(&path, Some(&unknown));
+        } else {
+            self.taint(&path, &unknown);
+        }
+    }
+
+    /// Any argument that looks like a path may be written to, also in `--out=FILE` and `TEMPLATE:FILE`.
+    pub(super) fn edit_named_files(&mut self, args: &[MappedText]) {
+        let editor = quoted(&args[0], "this command");
+        for arg in args[1..].iter().filter(|arg| !arg.contains("://")) {
+            for name in arg
+                .split(['=', ':', ' ', '\'', '"'])
+                .filter(|name| name.len() > 1 && name.contains(['/', '.']))
+            {
+                let name = arg.slice_ref(name);
+                if self.spend(STEP) && (name.known().is_some() || name.starts_with('/')) {
+                    self.edit(&name, &editor);
+                }
+            }
+        }
+    }
+
+    fn taint(&mut self, path: &Path, unknown: &Unknown) {
+        let mut content = read(&self.state.files, path, FileKind::ServerConfig, self.loader)
+            .unwrap_or_else(|_| self.text("").into());
+        add_unknowns(&mut content.unknowns, [unknown.clone()]);
+        self.store(path, content.into());
+    }
+
+    /// Files may have been created below `dir`, and with `edit` also changed.
+    pub(super) fn taint_below(&mut self, dir: &Path, edit: Option<&Unknown>) {
+        self.spend_on_process();
+        self.state.files.is_stock_image = false;
+        let entries: Vec<_> = self
+            .state
+            .files
+            .entries_below(dir)
+            .map(|(path, entry)| (normalize(&dir.join(path)), entry.value.clone()))
+            .collect();
+        for (path, entry) in entries {
+            match (entry, edit) {
+                (FileEntry::Directory, _) => self.store(
+                    &path,
+                    FileEntry::Unknown("a command that cannot be followed may create it".to_owned()),
+                ),
+                (FileEntry::File(_) | FileEntry::Edited(..), Some(edit)) => self.taint(&path, edit),
+                _ => {}
+            }
+        }
+        // Files in the repository have no entries of their own to carry it.
+        let mut entries = self
+            .state
+            .files
+            .entries_below(dir)
+            .map(|(_, entry)| entry.clone())
+            .chain(self.state.files.lookup(dir));
+        if entries.any(|entry| matches!(entry.value, FileEntry::Repository(_))) {
+            add_unknowns(&mut self.state.unknowns, edit.cloned());
+        }
+    }
+
+    fn is_directory(&self, path: &Path) -> bool {
+        match self.state.files.lookup(path).map(|entry| entry.value) {
+            Ok(FileEntry::Directory) => true,
+            Ok(FileEntry::Repository(dir))
+                if self.loader.files.list_dir(&dir).is_some_and(|names| !names.is_empty()) =>
+            {
+                true
+            }
+            _ => {
+                ["/", "/data", "/etc", "/tmp"].map(Path::new).contains(&path)
+                    || self.state.files.entries_below(path).any(|(below, _)| below != Path::new(""))
+            }
+        }
+    }
+
+    pub(super) fn test_file(&mut self, operator: &str, name: &MappedText) -> Status {
+        let path = self.resolve(name).filter(|_| matches!(operator, "-e" | "-f" | "-r" | "-s" | "-d"))?;
+        if name.is_empty() || self.state.deleted.contains(&path) {
+            return Some(false);
+        }
+        if self.is_directory(&path) {
+            return Some(operator != "-f");
+        }
+        match read(&self.state.files, &path, FileKind::ServerConfig, self.loader) {
+            Ok(content) if !content.text.is_empty() => {
+                self.spend(content.text.len()).then_some(operator != "-d")
+            }
+            Ok(_) => matches!(self.state.files.lookup(&path).ok()?.value, FileEntry::File(_))
+                .then_some(!matches!(operator, "-d" | "-s")),
+            Err(LookupError::Missing) => Some(false),
+            // A password that is mounted is taken to be there.
+            Err(LookupError::Unreadable(..)) if operator != "-d" && FACTS.password_files.contains(name) => {
+                Some(true)
+            }
+            Err(_) => None,
+        }
+    }
+
+    pub(super) fn glob(&mut self, pattern: MappedText) -> Vec<MappedText> {
+        // `--bind *` and `~*` are not meant to match files.
+        let path =
+            self.resolve(&pattern).filter(|_| pattern.contains(['/', '.']) && is_simple_pattern(&pattern));
+        let Some(path) = path.filter(|_| self.spend(self.state.files.clone_size())) else {
+            return vec![pattern];
+        };
+        let dir = &pattern[..pattern.len() - base_name(&pattern).len()];
+        match self.state.files.glob(&path, self.loader) {
+            Ok(paths) if !paths.is_empty() && self.spend_on_splitting(paths.len()) => paths
+                .iter()
+                .filter_map(|path| Some(pattern.with_text(format!("{dir}{}", path.file_name()?.display()))))
+                .map(|path| self.loader.sources.tainted_words.restore(path))
+                .collect(),
+            Err(_) if pattern.starts_with('/') => {
+                vec![[pattern.slice_ref(dir), self.any_value("file")].into_iter().collect()]
+            }
+            _ => vec![pattern],
+        }
+    }
+
+    /// `cp`, `mv`, `install` and `ln`.
+    pub(super) fn copy(&mut self, program: &str, args: &[MappedText]) -> Status {
+        let (mut sources, mut dir, mut rest) = (Vec::new(), None, args.iter());
+        while let Some(arg) = rest.next() {
+            match arg.as_str() {
+                "-t" => dir = rest.next(),
+                "-m" | "-o" | "-g" => _ = rest.next(),
+                _ => sources.extend((!arg.starts_with('-')).then_some(arg)),
+            }
+        }
+        let target = dir.or_else(|| sources.pop())?;
+        let (to, mut status) = (self.destination(target)?, Some(true));
+        let is_into =
+            dir.is_some() || sources.len() > 1 || target.ends_with(['/', '.']) || self.is_directory(&to);
+        for source in sources {
+            self.spend(self.state.files.clone_size()).then_some(())?;
+            let Some(from) = self.resolve(source) else {
+                self.edit(target, "this command");
+                continue;
+            };
+            // We cannot see the image's directories, but in `cp a.conf /etc/redis` the target must be one.
+            let drops_extension = from.extension().is_some() && to.extension().is_none();
+            let to = if is_into || drops_extension && self.test_file("-d", target).is_none() {
+                normalize(&to.join(base_name(source.trim_end_matches('/'))))
+            } else {
+                to.clone()
+            };
+            if program != "ln"
+                && has_flag(args, 'n')
+                && self.test_file("-e", &self.text(to.to_string_lossy())) == Some(true)
+            {
+                continue;
+            }
+            if program == "ln" {
+                self.notes.links.remove(&to);
+            }
+            if !self.copy_tree(&from, &to) {
+                status = Some(false);
+            } else if program == "mv" {
+                self.remove(from);
+            } else if program == "ln" {
+                self.notes.links.extend([(from.clone(), to.clone()), (to, from)]);
+            }
+        }
+        status
+    }
+
+    /// Returns whether the source may exist.
+    fn copy_tree(&mut self, from: &Path, to: &Path) -> bool {
+        let mut entries: Vec<_> = self
+            .state
+            .files
+            .entries_below(from)
+            .map(|(path, entry)| (normalize(&to.join(path)), entry.value.clone()))
+            .collect();
+        match self.state.files.lookup(from) {
+            Ok(entry) => entries.push((to.to_owned(), entry.value)),
+            Err(LookupError::NotMounted) if entries.is_empty() => {
+                entries.push((
+                    to.to_owned(),
+                    FileEntry::Unknown("it is copied from a file in the image".to_owned()),
+                ));
+            }
+            Err(_) => {}
+        }
+        let exists = !entries.is_empty();
+        for (path, entry) in entries {
+            self.store(&path, entry);
+        }
+        exists
+    }
+
+    pub(super) fn remove(&mut self, path: PathBuf) {
+        self.state.files.remove(&path);
+        self.state.deleted.insert(path);
+    }
+}

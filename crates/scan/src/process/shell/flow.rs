@@ -1,0 +1,244 @@
+//! Control flow. Where a condition is unknown, both branches are followed and then joined.
+
+use std::mem::{replace, take};
+
+use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
+
+use super::state::{Interpreter, Jump, STEP, State, Status};
+use super::syntax::{Block, Command, CommandKind, Pipeline};
+use super::word::Word;
+
+/// How often a `while` loop is followed exactly, before it counts as running any number of times.
+const MAX_UNROLLED: usize = 16;
+
+impl Interpreter<'_, '_> {
+    pub(super) fn block(&mut self, block: &[Pipeline]) {
+        let mut lists = block.chunk_by(|_, next| next.runs_if.is_some()).peekable();
+        while let Some(list) = lists.next() {
+            if !self.state.is_reachable || !self.spend(list.len() * STEP) {
+                break;
+            }
+            if let Some((last, [next, ..])) = list.last().zip(lists.peek()) {
+                self.diagnose_lost_option(last, next);
+            }
+            if list.last().is_some_and(|last| last.is_background) {
+                self.subshell(|shell| shell.and_or(list));
+                self.outlive_calls();
+                self.state.status = Some(true);
+            } else {
+                self.and_or(list);
+            }
+        }
+    }
+
+    /// Reports a server's option that is on a line of its own, without a backslash before it.
+    fn diagnose_lost_option(&mut self, line: &Pipeline, next_line: &Pipeline) {
+        let starts_target = line.last_words().iter().filter_map(Word::unquoted).any(self.is_target);
+        let first = next_line.last_words().first().and_then(Word::unquoted);
+        if let Some(option) = first.filter(|word| starts_target && word.starts_with('-')) {
+            let name = option.split('=').next().unwrap_or_default();
+            let title =
+                format!("`{name}` never reaches the server: the shell takes this line as a new command");
+            let help = "put the server and all its options on one line";
+            let span = next_line.stages[0].span;
+            self.loader.diagnostics.push(Diagnostic::new(builtin::INVALID_COMMAND, span, title).help(help));
+        }
+    }
+
+    fn and_or(&mut self, list: &[Pipeline]) {
+        // In `a && b && c`, `c` only sees the state in which `b` has run.
+        for chain in list.chunk_by(|a, b| a.runs_if == b.runs_if) {
+            let mut skipped = Vec::new();
+            for pipeline in chain {
+                skipped.extend(pipeline.runs_if.map(|status| self.assume(status)));
+                self.pipeline(pipeline);
+            }
+            for state in skipped {
+                self.join(state);
+            }
+        }
+    }
+
+    /// Continues with the branch in which the last command had this status, and returns the other one.
+    fn assume(&mut self, status: bool) -> State {
+        let other = match self.state.status.replace(status) {
+            Some(actual) if actual == status => State::default(),
+            Some(_) => take(&mut self.state),
+            None => self.fork(),
+        };
+        State { status: Some(!status), ..other }
+    }
+
+    fn pipeline(&mut self, pipeline: &Pipeline) {
+        match pipeline.stages.as_slice() {
+            _ if !self.state.is_reachable => {}
+            [] => {}
+            [command] => self.command(command),
+            [stages @ .., last] => {
+                let stdin = self.stdin.clone();
+                for stage in stages {
+                    self.stdin = Some(self.capture(|shell| shell.command(stage)));
+                }
+                self.subshell(|shell| shell.command(last));
+                self.stdin = stdin;
+            }
+        }
+        self.state.status = self.state.status.map(|status| status != pipeline.is_negated);
+    }
+
+    pub(super) fn command(&mut self, command: &Command) {
+        self.span = command.span;
+        self.nested(|shell| match &command.kind {
+            CommandKind::Simple(words) => shell.simple_command(words, &command.redirects),
+            kind => shell.redirected(&command.redirects, |shell| shell.compound(kind)),
+        });
+        self.span = command.span;
+    }
+
+    fn compound(&mut self, kind: &CommandKind) {
+        match kind {
+            CommandKind::Simple(words) => self.simple_command(words, &[]),
+            CommandKind::Group(block) => self.block(block),
+            CommandKind::Subshell(block) => self.subshell(|shell| shell.block(block)),
+            CommandKind::If(arms) => self.first_match(arms, |shell, condition| {
+                shell.block(condition);
+                if condition.is_empty() { Some(true) } else { shell.state.status }
+            }),
+            CommandKind::Case(subject, arms) => {
+                let subject = self.expand_string(subject);
+                self.first_match(arms, |shell, patterns| {
+                    super::condition::any(patterns.iter().map(|pattern| shell.matches(&subject, pattern)))
+                });
+            }
+            CommandKind::For(header, body) => self.catch(Jump::Break, |shell| shell.for_loop(header, body)),
+            CommandKind::While { condition, runs_if, body } => self.repeat(body, |shell| {
+                shell.block(condition);
+                shell.state.status.map(|status| status == *runs_if)
+            }),
+            CommandKind::Function(name, body) => {
+                self.spend(name.len());
+                self.state.scope.functions.insert(name.as_str().into(), Some(body.clone()));
+                self.state.status = Some(true);
+            }
+        }
+    }
+
+    fn first_match<T>(&mut self, arms: &[(T, Block)], test: impl Fn(&mut Self, &T) -> Status) {
+        let (span, mut ends) = (self.span, Vec::new());
+        for (condition, body) in arms {
+            if self.state.is_reachable {
+                self.state.status = test(self, condition);
+                let otherwise = self.assume(true);
+                self.block(body);
+                ends.push(replace(&mut self.state, otherwise));
+            }
+        }
+        (self.span, self.state.status) = (span, Some(true));
+        for state in ends {
+            self.join(state);
+        }
+    }
+
+    fn for_loop(&mut self, header: &[Word], body: &[Pipeline]) {
+        let Some(name) = header.first().and_then(Word::unquoted) else {
+            // `for ((…))`: the expansion makes its variables unknown.
+            self.expand_words(header);
+            return self.repeat(body, |_| None);
+        };
+        let items: Vec<MappedText> = match header.get(2..) {
+            Some(words) => self.expand_words(words),
+            None => self.values("@"),
+        };
+        for item in items {
+            let is_known = item.known().is_some();
+            self.set(name, vec![item]);
+            if is_known {
+                self.catch(Jump::Continue, |shell| shell.block(body));
+            } else {
+                self.repeat(body, |_| None);
+            }
+        }
+    }
+
+    /// Follows a loop until it ends, or until another round changes nothing that is known.
+    fn repeat(&mut self, body: &[Pipeline], test: impl Fn(&mut Self) -> Status) {
+        let (first_jump, mut rounds, mut endless) = (self.jumps.len(), 0, State::default());
+        self.catch(Jump::Break, |shell| {
+            while shell.state.is_reachable && shell.spend(STEP) {
+                let (start, widenings) = (shell.fork(), shell.notes.widenings);
+                shell.state.status = test(shell);
+                let finished = shell.assume(true);
+                shell.jumps.extend(finished.is_reachable.then_some((Jump::Break, finished)));
+                shell.catch(Jump::Continue, |shell| shell.block(body));
+                rounds += 1;
+                let is_exact = shell.jumps.len() == first_jump
+                    && shell.notes.widenings == widenings
+                    && rounds < MAX_UNROLLED;
+                if shell.state.is_reachable && !is_exact {
+                    let before = (shell.notes.widenings, start.calls.len(), start.unknowns.len());
+                    let end = replace(&mut shell.state, start);
+                    shell.join(end);
+                    if before == (shell.notes.widenings, shell.state.calls.len(), shell.state.unknowns.len())
+                    {
+                        endless = take(&mut shell.state);
+                    }
+                }
+            }
+        });
+        if !self.state.is_reachable && self.jumps.len() == first_jump {
+            self.state = endless;
+            self.outlive_calls();
+            self.jump(Jump::Exit, None);
+        }
+        self.state.status = Some(true);
+    }
+
+    pub(super) fn jump(&mut self, jump: Jump, status: Status) {
+        if self.state.is_reachable {
+            self.jumps.push((jump, State { status, ..take(&mut self.state) }));
+        }
+    }
+
+    /// Afterwards, also continues with the branches that took this jump. `Exit` catches all jumps.
+    pub(super) fn catch(&mut self, jump: Jump, run: impl FnOnce(&mut Self)) {
+        let (first, span) = (self.jumps.len(), self.span);
+        run(self);
+        self.span = span;
+        let caught: Vec<_> =
+            self.jumps.extract_if(first.., |(kind, _)| jump == Jump::Exit || *kind == jump).collect();
+        for (_, state) in caught {
+            self.join(state);
+        }
+    }
+
+    pub(super) fn subshell(&mut self, run: impl FnOnce(&mut Self)) {
+        let (scope, calls, locals) = (self.state.scope.clone(), self.state.calls.len(), self.shadowed.len());
+        self.spend((scope.variables.len() + scope.functions.len()) * STEP);
+        self.catch(Jump::Exit, run);
+        self.state.scope = scope;
+        self.shadowed.truncate(locals);
+        self.state.calls.iter_mut().skip(calls).for_each(|call| call.replaces_shell = false);
+    }
+
+    /// Runs a whole script. A branch that exits with an error leaves nothing to check, unless all do.
+    pub(super) fn until_exit(&mut self, run: impl FnOnce(&mut Self)) {
+        let (first, mut failed) = (self.jumps.len(), Vec::new());
+        self.catch(Jump::Exit, |shell| {
+            run(shell);
+            failed.extend(shell.jumps.extract_if(first.., |(_, state)| state.status == Some(false)));
+        });
+        let always_fails = !self.state.is_reachable;
+        for (_, state) in failed {
+            if always_fails || state.calls.len() > self.state.calls.len() {
+                self.join(state);
+            } else {
+                self.state.status = None;
+            }
+        }
+    }
+
+    /// Notes that the script goes on after the calls so far.
+    pub(super) fn outlive_calls(&mut self) {
+        self.state.calls.iter_mut().for_each(|call| call.is_last_command = false);
+    }
+}

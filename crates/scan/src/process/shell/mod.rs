@@ -1,0 +1,111 @@
+//! Works out what a start script does, without running it.
+//!
+//! This is an abstract interpreter: a value may be unknown, and what is not understood makes unknown what it may touch.
+//! It describes the first start, and one that succeeds, so `set -e` and `set -u` are ignored.
+
+mod builtins;
+mod condition;
+mod expand;
+mod facts;
+mod files;
+mod flow;
+mod join;
+mod lexer;
+mod programs;
+mod rendered;
+mod state;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod text;
+mod utilities;
+mod word;
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::Unknown;
+
+use self::state::Interpreter;
+pub(super) use self::state::add_unknowns;
+pub(crate) use self::text::join_words;
+use super::Process;
+use crate::Loader;
+
+/// A call of a program that the caller asked for.
+#[derive(Debug, Clone)]
+pub(crate) struct Invocation {
+    /// With the environment and files at the time of the call.
+    pub(crate) process: Process,
+    /// Whether the traced command ends when this one returns.
+    pub is_last_command: bool,
+    /// The command, if a shell stays its parent and has no `trap`. `sh` is taken to be Debian's dash.
+    pub shell_parent: Option<Span>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Trace {
+    pub invocations: Vec<Invocation>,
+    /// The scripts and programs that got control and could not be read. Each may start a target.
+    pub unfollowed: Vec<Unknown>,
+    /// What `redis-cli` changes on a local server. The invocations' `unknowns` include these.
+    pub remote_changes: Vec<Unknown>,
+    /// The state at exit. Its `unknowns` include every script that could not be read.
+    pub(crate) end: Process,
+}
+
+/// Follows a command through shells, scripts and wrappers such as `gosu`, up to the programs that `is_target` accepts
+/// by their `argv[0]`.
+pub(crate) fn trace(process: Process, is_target: &dyn Fn(&str) -> bool, loader: &mut Loader<'_>) -> Trace {
+    let args = process.args.clone();
+    let mut shell = Interpreter::new(process, is_target, loader);
+    shell.run(&args);
+    if let Some(limit) = shell.limit() {
+        shell.lose_track(limit);
+    }
+    let invocations =
+        std::mem::take(&mut shell.state.calls).into_iter().map(|call| shell.finish(call)).collect();
+    let mut end = shell.process(args);
+    shell.mark_used(&mut end.env);
+    Trace { invocations, unfollowed: shell.notes.unfollowed, remote_changes: shell.notes.remote_changes, end }
+}
+
+/// Splits a command line at unquoted whitespace and removes quotes and escapes, without expanding anything. `None` if a
+/// quote is not closed. As in Compose, `$(…)` stays in one word, and `\n` and `\t` are control characters.
+pub(crate) fn split_words(line: &MappedText) -> Option<Vec<MappedText>> {
+    split_until(line, "")
+}
+
+/// Like [`split_words`], but Compose drops everything from the first unquoted operator on (mattn/go-shellwords).
+pub(crate) fn split_compose_command(line: &MappedText) -> Option<Vec<MappedText>> {
+    split_until(line, ";&|<>")
+}
+
+fn split_until(line: &MappedText, operators: &str) -> Option<Vec<MappedText>> {
+    let (mut words, mut word, mut quote) = (Vec::new(), None::<MappedText>, None);
+    let (mut chars, mut in_substitution) = (line.char_indices(), false);
+    while let Some((index, c)) = chars.next() {
+        if quote.is_none() {
+            in_substitution ^=
+                c == '`' || if in_substitution { c == ')' } else { line[index..].starts_with("$(") };
+        }
+        match (c, quote) {
+            ('\'' | '"', None) if !in_substitution => {
+                quote = Some(c);
+                word.get_or_insert_with(|| line.slice(index..index + 2).with_text(""));
+            }
+            _ if quote == Some(c) => quote = None,
+            (_, None) if !in_substitution && operators.contains(c) => {
+                // The file descriptor in `2>&1`.
+                word.take_if(|word| c == '>' && word.parse::<u8>().is_ok());
+                break;
+            }
+            (' ' | '\t' | '\r' | '\n', None) if !in_substitution => words.extend(word.take()),
+            ('\\', None | Some('"')) => word.get_or_insert_default().push(&match chars.next()? {
+                (_, 'n' | 't') => text::unescape(&line.slice(index..index + 2)),
+                (next, _) => line.slice(next..next + 1),
+            }),
+            _ => word.get_or_insert_default().push(&line.slice(index..index + 1)),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}

@@ -1,0 +1,330 @@
+//! Starts programs: shells, scripts, wrappers, targets, and those that we know nothing about.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use cachewright_diagnostic::MappedText;
+use cachewright_model::{Unknown, UnknownScope, is_loopback};
+
+use super::facts::{FACTS, Wrapper};
+use super::join::scope_of;
+use super::lexer::Lexer;
+use super::rendered::is_container_script;
+use super::state::{Binding, Call, Interpreter, STEP, Status, add_unknowns};
+use super::text::{base_name, has_flag, printable, quoted, strs, words};
+use crate::FileKind;
+
+const SHELLS: &[&str] = &["sh", "bash", "ash", "dash"];
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// A byte may be a whole word, with its source map.
+const PARSE_WORK_PER_BYTE: usize = 256;
+const MAX_CALLS: usize = 64;
+
+impl Interpreter<'_, '_> {
+    pub(super) fn run(&mut self, args: &[MappedText]) -> Status {
+        let Some((program, rest)) = args.split_first() else { return Some(true) };
+
+        let (name, path) = (base_name(program), self.find_program(program));
+        let wrapper = FACTS.wrappers.get(name);
+        if SHELLS.contains(&name) {
+            return self.nested(|shell| shell.start_shell(name, rest));
+        }
+        // An init container may have copied a known program into a volume.
+        let is_known = wrapper.is_some() || FACTS.editors.contains(name);
+        let script = self.read_script(program, path.as_deref().filter(|_| !is_known));
+        if let Ok(script) = &script
+            && let Some(dialect) = interpreter_of(script, (self.is_target)(program))
+        {
+            return self.nested(|shell| shell.run_script_file(dialect, script, args));
+        }
+        match (name, &strs(rest)[..], wrapper) {
+            (_, ["--version" | "--help"], _) | ("command", ["-v" | "-V", ..], _) => {
+                self.unknown_output(program)
+            }
+            _ if (self.is_target)(program) => self.start_target(args),
+            (_, _, Some(wrapper)) => self.nested(|shell| shell.run_wrapped(wrapper, rest)),
+            ("env", ..) => self.nested(|shell| shell.with_locals(|shell| shell.env(rest))),
+            ("su", [.., "-c", _], _) => self.nested(|shell| shell.start_shell("sh", &rest[rest.len() - 2..])),
+            _ if FACTS.clients.contains(name) => {
+                self.note_remote_changes(rest);
+                self.unknown_output(program)
+            }
+            _ => self.utility(name, args).unwrap_or_else(|_| match script {
+                Err(_)
+                    if ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/"]
+                        .iter()
+                        .any(|dir| program.starts_with(dir)) =>
+                {
+                    self.unknown_script(&format!("cannot tell what {} does", quoted(program, "this command")))
+                }
+                Err(reason) if program.contains(['/', '.']) || program.known().is_none() => {
+                    self.unknown_script(&reason)
+                }
+                _ => self.unknown_program(args),
+            }),
+        }
+    }
+
+    /// The file of a program, if it is given as a path or mounted in `PATH`.
+    pub(super) fn find_program(&mut self, program: &MappedText) -> Option<PathBuf> {
+        const MAX_DIRECTORIES: usize = 32;
+        if program.contains('/') {
+            return self.resolve(program);
+        }
+        let assigned = self.state.scope.variables.get("PATH").and_then(|path| path.values.first());
+        let path = assigned
+            .or(self.initial_env.variables.get("PATH").map(|path| &path.value))
+            .cloned()
+            .unwrap_or_default();
+        let (name, dirs) =
+            (printable(program)?, path.split(':').take(MAX_DIRECTORIES).chain(DEFAULT_PATH.split(':')));
+        let mut paths = dirs.filter(|dir| dir.starts_with('/')).map(|dir| Path::new(dir).join(name));
+        paths.find(|path| self.state.files.read(path, FileKind::Script, self.loader).is_ok())
+    }
+
+    /// The error is a reason for an [`Unknown`].
+    pub(super) fn read_script(
+        &mut self,
+        name: &MappedText,
+        path: Option<&Path>,
+    ) -> Result<MappedText, String> {
+        let path = path.ok_or_else(|| format!("cannot tell what {} runs", quoted(name, "this command")))?;
+        let script = super::files::read(&self.state.files, path, FileKind::Script, self.loader);
+        let script =
+            script.map_err(|error| format!("cannot read {}: {error}", quoted(name, "this script")))?;
+        for edit in script.unknowns {
+            self.lose_track(Unknown { scope: UnknownScope::AnyLine, ..edit });
+        }
+        Ok(script.text)
+    }
+
+    fn start_shell(&mut self, dialect: &str, args: &[MappedText]) -> Status {
+        let rest = self.shell_options(args);
+        match (rest, self.stdin.clone()) {
+            ([script, parameters @ ..], _) if has_flag(&args[..args.len() - rest.len()], 'c') => {
+                // Bash and BusyBox replace themselves with the last command. Debian's `sh` does not.
+                self.run_script(dialect, script, parameters, matches!(dialect, "sh" | "dash"))
+            }
+            ([file, ..], _) => {
+                let path = self.find_program(file).or_else(|| self.resolve(file));
+                self.span = file.span();
+                match self.read_script(file, path.as_deref()) {
+                    Ok(script) if is_container_script(&script) => self.run_container_script(&rest[1..]),
+                    Ok(script) => self.run_script(dialect, &script, rest, true),
+                    Err(_) if (self.is_target)(file) => self.start_target(rest),
+                    Err(reason) => self.unknown_script(&reason),
+                }
+            }
+            ([], Some(input)) if input.unknowns.is_empty() => {
+                self.run_script(dialect, &input.text, &[], true)
+            }
+            ([], Some(_)) => self.unknown_script("this script is only known at run time"),
+            ([], None) => Some(true),
+        }
+    }
+
+    /// Many entrypoints run themselves again as another user, under a condition that only holds the first time.
+    fn run_script_file(&mut self, dialect: &str, script: &MappedText, args: &[MappedText]) -> Status {
+        if self.running_scripts.iter().filter(|span| **span == script.span()).count() == 2 {
+            self.state.is_reachable = false;
+            return None;
+        }
+        self.running_scripts.push(script.span());
+        let status = self.run_script(dialect, script, args, true);
+        self.running_scripts.pop();
+        status
+    }
+
+    /// `args` starts with `$0`. `stays` is whether the shell also waits for its last command.
+    fn run_script(&mut self, dialect: &str, script: &MappedText, args: &[MappedText], stays: bool) -> Status {
+        let earlier = self.state.calls.len();
+        self.subshell(|shell| {
+            let scope = &mut shell.state.scope;
+            scope
+                .variables
+                .values_mut()
+                .filter(|binding| !binding.is_exported)
+                .for_each(|binding| *binding = Binding::default());
+            scope.functions.clear();
+            (scope.has_trap, scope.is_bash) = (false, dialect == "bash");
+            shell.set("0", vec![args.first().cloned().unwrap_or_else(|| shell.text(dialect))]);
+            shell.set("@", args.iter().skip(1).cloned().collect());
+            shell.until_exit(|shell| shell.state.status = shell.evaluate(script));
+            for call in shell.state.calls.iter_mut().skip(earlier).filter(|call| !call.replaces_shell) {
+                call.has_shell_parent =
+                    !shell.state.scope.has_trap && (call.has_shell_parent || stays || !call.is_last_command);
+            }
+        });
+        self.state.status
+    }
+
+    pub(super) fn evaluate(&mut self, script: &MappedText) -> Status {
+        self.spend(script.len().saturating_mul(PARSE_WORK_PER_BYTE)).then_some(())?;
+        // Git on Windows checks scripts out with CRLF.
+        let lines: MappedText = script.split('\r').map(|line| script.slice_ref(line)).collect();
+        let Some(block) = Lexer::new(&lines, 0).script() else {
+            return self.unknown_script(
+                "cannot parse this script: its syntax is invalid, unsupported or nested beyond the limit",
+            );
+        };
+        self.block(&block);
+        self.state.status
+    }
+
+    fn run_wrapped(&mut self, wrapper: &Wrapper, mut args: &[MappedText]) -> Status {
+        let (earlier, mut signals_group) = (self.state.calls.len(), wrapper.signals_group);
+        while let [option, rest @ ..] = args
+            && option.starts_with('-')
+        {
+            let has_value = wrapper.options.iter().any(|name| name == option.as_str());
+            signals_group |= !has_value && option.as_str() == "-g";
+            args = rest.get(usize::from(has_value)..)?;
+        }
+        let command = args.get(wrapper.operands..)?;
+        if let Some(program) = command.first().filter(|_| self.depth == 1) {
+            self.span = program.span();
+        }
+        let status = self.run(command);
+        self.state.calls.iter_mut().skip(earlier).for_each(|call| call.has_shell_parent &= !signals_group);
+        status
+    }
+
+    fn env(&mut self, mut args: &[MappedText]) -> Status {
+        loop {
+            let Some((first, mut rest)) = args.split_first() else {
+                return self.unknown_output(&self.text("env"));
+            };
+            let (name, values) = match first.split_once('=') {
+                None if first.as_str() == "--" => return self.run(rest),
+                None if first.as_str() == "-u" => (rest.split_off_first()?.as_str(), Vec::new()),
+                _ if first.starts_with('-') => {
+                    return self.unknown_script("cannot follow this option of `env`");
+                }
+                Some((name, value)) => (name, vec![first.slice_ref(value)]),
+                None => return self.run(args),
+            };
+            self.shadow(name);
+            self.set(name, values);
+            self.export(name);
+            args = rest;
+        }
+    }
+
+    pub(super) fn spend_on_process(&mut self) -> bool {
+        let names = self
+            .initial_env
+            .variables
+            .keys()
+            .map(String::len)
+            .chain(self.state.scope.variables.keys().map(|name| name.len()));
+        self.spend(names.map(|length| length + STEP).sum::<usize>() + self.state.files.clone_size())
+    }
+
+    pub(super) fn start_target(&mut self, args: &[MappedText]) -> Status {
+        let is_restart = self
+            .state
+            .calls
+            .iter()
+            .any(|call| call.span == self.span && strs(&call.process.args) == strs(args));
+        if self.state.calls.len() == MAX_CALLS {
+            self.notes.limit_reached = Some(self.span);
+        } else if !is_restart && (self.depth == 0 || self.spend_on_process()) {
+            let mut process = self.process(args.to_vec());
+            if let Some(input) = self.stdin.clone() {
+                process.files.insert(Path::new("/dev/stdin"), input.into(), self.span);
+            }
+            if let [dir] = &*self.binding("PWD").values
+                && dir.known().is_none()
+            {
+                let reason = "its working directory is only known at run time";
+                process.unknowns.push(Unknown::new(
+                    UnknownScope::Setting("dir".to_owned()),
+                    dir.span(),
+                    reason,
+                ));
+            }
+            self.state.calls.push(Call {
+                process: Rc::new(process),
+                span: self.span,
+                is_last_command: true,
+                replaces_shell: false,
+                has_shell_parent: false,
+            });
+        }
+        self.unknown_output(&args[0])
+    }
+
+    /// Looks for commands that reconfigure a server, in the arguments and the input of `redis-cli`.
+    fn note_remote_changes(&mut self, args: &[MappedText]) {
+        let host = args.iter().skip_while(|arg| arg.as_str() != "-h").nth(1).and_then(MappedText::known);
+        let peer = host.filter(|host| !is_loopback(host) && *host != self.value("HOSTNAME").as_str());
+        let input = self.stdin.clone().unwrap_or_default().text;
+        if !self.spend_on_splitting(input.len()) {
+            return;
+        }
+        for command in input.lines().map(|line| words(&input.slice_ref(line))).chain([args.to_vec()]) {
+            let lowercase: Vec<String> = command.iter().map(|word| word.to_ascii_lowercase()).collect();
+            let lowercase: Vec<&str> = lowercase.iter().map(String::as_str).collect();
+            let scopes = (0..command.len()).find_map(|index| match lowercase[index..] {
+                ["config", "set", ..] => Some(command[index + 2..].iter().step_by(2).map(scope_of).collect()),
+                ["acl", "setuser" | "deluser" | "load", ..] => {
+                    Some(vec![UnknownScope::Setting("user".to_owned())])
+                }
+                ["replicaof" | "slaveof", _, _] => Some(vec![UnknownScope::Setting("replicaof".to_owned())]),
+                ["sentinel", "set" | "monitor" | "remove" | "config", ..] => {
+                    Some(vec![UnknownScope::AnySetting])
+                }
+                [_] if index == 0 && command[0].known().is_none() => Some(vec![UnknownScope::AnySetting]),
+                _ => None,
+            });
+            let unknown =
+                |scope| Unknown::new(scope, self.span, "this command reconfigures the running server");
+            let changes = scopes.into_iter().flatten().map(unknown);
+            match peer {
+                Some(_) => self.loader.client_changes.add(peer, changes),
+                None => add_unknowns(&mut self.notes.remote_changes, changes),
+            }
+        }
+    }
+
+    pub(super) fn unknown_output(&mut self, program: &MappedText) -> Status {
+        if self.stdout.is_some() {
+            let output =
+                self.any_value(&format!("{}_output", printable(program).map_or("command", base_name)));
+            self.print_line(output);
+        }
+        None
+    }
+
+    /// A program that may create files, edit those that it names, and start a target.
+    fn unknown_program(&mut self, args: &[MappedText]) -> Status {
+        let reason = format!("cannot tell what {} does", quoted(&args[0], "this command"));
+        add_unknowns(&mut self.notes.unfollowed, [Unknown::new(UnknownScope::AnySetting, self.span, reason)]);
+        self.notes.used_variables.extend(self.initial_env.variables.keys().cloned());
+        self.edit_named_files(args);
+        self.taint_below(Path::new(""), None);
+        self.unknown_output(&args[0])
+    }
+
+    /// A script that may do anything.
+    pub(super) fn unknown_script(&mut self, reason: &str) -> Status {
+        self.lose_track(Unknown::new(UnknownScope::AnyLine, self.span, reason));
+        self.unknown_output(&self.text("script"))
+    }
+
+    pub(super) fn lose_track(&mut self, unknown: Unknown) {
+        self.taint_below(Path::new(""), Some(&unknown));
+        add_unknowns(&mut self.notes.unfollowed, [unknown.clone()]);
+        add_unknowns(&mut self.state.unknowns, [unknown]);
+    }
+}
+
+/// The shell that runs a file. A target without a `#!` line is taken to be the real program.
+fn interpreter_of(script: &str, is_target: bool) -> Option<&str> {
+    match script.strip_prefix("#!") {
+        Some(rest) => {
+            rest.lines().next()?.split_whitespace().map(base_name).find(|name| SHELLS.contains(name))
+        }
+        None => (!is_target).then_some("sh"),
+    }
+}

@@ -1,0 +1,75 @@
+//! Follows our own container.sh by what it does, because it is far too dynamic to interpret.
+
+use std::path::Path;
+
+use cachewright_diagnostic::MappedText;
+
+use super::state::{Interpreter, Status};
+use crate::process::FileEntry;
+
+/// Whether a script is templates/container.sh.
+pub(super) fn is_container_script(script: &str) -> bool {
+    script.lines().nth(1).is_some_and(|line| line.contains("This script is part of cachewright"))
+        && script.contains("container.sh run DIRECTORY")
+}
+
+impl Interpreter<'_, '_> {
+    /// Adds the secrets and the initial role to the node's files, as start.sh does, and starts the server.
+    pub(super) fn run_container_script(&mut self, args: &[MappedText]) -> Status {
+        let [command, dir] = args else { return Some(true) };
+        if command.as_str() != "run" {
+            return Some(true);
+        }
+        self.run_node(dir)
+            .unwrap_or_else(|| self.unknown_script("cannot read the rendered files of this node"))
+    }
+
+    fn run_node(&mut self, dir: &MappedText) -> Option<Status> {
+        let mut read =
+            |name: &str| Some(self.read_file(&dir.with_text(format!("{}/{name}", dir.as_str())))?.text);
+        let variables = format!("{}\n{}", read("start.vars")?.as_str(), read("container.vars")?.as_str());
+        let variable = |name: &str| {
+            variables
+                .split_once(&format!("\n{name}='"))
+                .and_then(|(_, rest)| rest.split('\'').next())
+                .unwrap_or_default()
+        };
+        let mut conf = read(variable("file"))?;
+        let users = if variable("users").is_empty() { MappedText::default() } else { read("users.acl")? };
+        let mut passwords = Vec::new();
+        for row in variable("secrets").lines() {
+            let [form, target, source] = row.split("  ").collect::<Vec<_>>()[..] else { continue };
+            // Whatever the secret is, start.sh quotes it and refuses an empty one.
+            self.value(source);
+            let secret = MappedText::unknown(source.trim_start_matches('/'), dir.span());
+            if ["password", "hash"].contains(&form) {
+                passwords.push((target, secret));
+            } else {
+                conf = [conf, dir.with_text(format!("{target} ")), secret, dir.with_text("\n")]
+                    .into_iter()
+                    .collect();
+            }
+        }
+        if !variable("follows").is_empty() {
+            conf.push(&dir.with_text(format!("replicaof {}\n", variable("follows"))));
+        }
+        let mut acl = MappedText::default();
+        for line in users.lines() {
+            acl.push(&users.slice_ref(line));
+            for (_, secret) in passwords.iter().filter(|(user, _)| line.split(' ').nth(1) == Some(user)) {
+                acl.push(&dir.with_text(" >"));
+                acl.push(secret);
+            }
+            acl.push_str("\n");
+        }
+        let working = format!("{}/{}", variable("data"), variable("file"));
+        self.store(Path::new(&working), FileEntry::File(conf));
+        if !acl.is_empty() {
+            self.store(Path::new(variable("users")), FileEntry::File(acl));
+        }
+        let args = [variable("program"), &working]
+            .into_iter()
+            .chain((variable("kind") == "sentinel").then_some("--sentinel"));
+        Some(self.start_target(&args.map(|arg| dir.with_text(arg)).collect::<Vec<_>>()))
+    }
+}

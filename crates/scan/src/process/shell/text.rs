@@ -1,0 +1,155 @@
+//! Operations on text that need no shell state.
+
+use cachewright_diagnostic::{MappedText, Provenance};
+
+use super::state::STEP;
+
+pub(super) fn strs(args: &[MappedText]) -> Vec<&str> {
+    args.iter().map(MappedText::as_str).collect()
+}
+
+pub(super) fn words(text: &MappedText) -> Vec<MappedText> {
+    text.split_whitespace().map(|word| text.slice_ref(word)).collect()
+}
+
+pub(crate) fn join_words(words: &[MappedText], separator: &str) -> MappedText {
+    let mut joined = words.first().cloned().unwrap_or_default();
+    for word in words.iter().skip(1) {
+        joined.push_str(separator);
+        joined.push(word);
+    }
+    joined
+}
+
+pub(super) fn operands(args: &[MappedText]) -> Vec<MappedText> {
+    args.iter().filter(|arg| !arg.starts_with('-')).cloned().collect()
+}
+
+pub(super) fn has_flag(args: &[MappedText], letter: char) -> bool {
+    args.iter().any(|arg| arg.starts_with('-') && !arg.starts_with("--") && arg.contains(letter))
+}
+
+pub(super) fn base_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+pub(super) fn is_placeholder(text: &MappedText) -> bool {
+    !text.is_empty() && text.parts().all(|part| part.known().is_none())
+}
+
+/// The text, if it is short, known and not confidential.
+pub(super) fn printable(text: &MappedText) -> Option<&str> {
+    const MAX_BYTES: usize = 120;
+    (text.len() <= MAX_BYTES && text.provenance() <= Provenance::Derived).then_some(text.as_str())
+}
+
+/// A name for a message. Text with spaces may be a whole command line, with a password.
+pub(super) fn quoted(name: &MappedText, fallback: &str) -> String {
+    printable(name)
+        .filter(|name| !name.contains(char::is_whitespace))
+        .map_or_else(|| fallback.to_owned(), |name| format!("`{name}`"))
+}
+
+/// Replaces the escape sequences of `printf`. Rare ones become unknown.
+pub(super) fn unescape(text: &MappedText) -> MappedText {
+    let (mut output, mut rest) = (MappedText::default(), text.as_str());
+    while let Some(start) = rest.find('\\') {
+        let end = rest.ceil_char_boundary(start + 2);
+        let escape = text.slice_ref(&rest[start..end]);
+        output.push(&text.slice_ref(&rest[..start]));
+        output.push(&match escape.chars().nth(1) {
+            Some('n') => escape.with_text("\n"),
+            Some('t') => escape.with_text("\t"),
+            Some('r') => escape.with_text("\r"),
+            Some('\\') => escape.with_text("\\"),
+            Some('0'..='7' | 'a'..='c' | 'e' | 'f' | 'u' | 'v' | 'x') => {
+                MappedText::unknown("character", escape.span())
+            }
+            _ => escape,
+        });
+        rest = &rest[end..];
+    }
+    output.push(&text.slice_ref(rest));
+    output
+}
+
+/// The output of the simplest uses of `tr`, `cut` and `head`.
+pub(super) fn filter(program: &str, args: &[&str], input: &MappedText) -> Option<MappedText> {
+    let character = |set: &str| if set == r"\n" { Some('\n') } else { set.parse::<char>().ok() };
+    match (program, args) {
+        ("tr", ["-d", r"\n" | r"\r\n" | r"\n\r"]) => {
+            Some(input.lines().map(|line| input.slice_ref(line)).collect())
+        }
+        ("tr", [from, to]) => {
+            Some(input.with_text(input.known()?.replace(character(from)?, &character(to)?.to_string())))
+        }
+        ("head", ["-1" | "-n1"] | ["-n", "1"]) => Some(input.slice_ref(input.split_inclusive('\n').next()?)),
+        ("cut", _) => {
+            let options = args.concat();
+            let (delimiter, field) = options.strip_prefix("-d")?.rsplit_once("-f")?;
+            let line = input.known()?.strip_suffix('\n').filter(|line| !line.contains('\n'))?;
+            let field =
+                line.split(character(delimiter)?).nth(field.parse::<usize>().ok()?.checked_sub(1)?)?;
+            Some([input.slice_ref(field), input.with_text("\n")].into_iter().collect())
+        }
+        _ => None,
+    }
+}
+
+/// Translates a basic regular expression without groups to the syntax of the `regex` crate.
+fn translate_pattern(pattern: &str) -> Option<String> {
+    let (mut regex, mut chars) = (String::new(), pattern.chars());
+    while let Some(c) = chars.next() {
+        match c {
+            // Between brackets, a backslash is literal.
+            '\\' => {
+                regex.extend([c, chars.next().filter(|c| "$.*^s".contains(*c) && !pattern.contains('['))?]);
+            }
+            '^' if regex.is_empty() || regex.ends_with('[') => regex.push(c),
+            '$' if chars.as_str().is_empty() => regex.push(c),
+            '^' | '$' | '(' | ')' | '{' | '}' | '+' | '?' | '|' => regex.extend(['\\', c]),
+            _ => regex.push(c),
+        }
+    }
+    (!regex.is_empty()).then_some(regex)
+}
+
+/// Applies one `s` command of sed without groups. `spend` approves an amount of work.
+pub(super) fn substitute(
+    input: &MappedText,
+    script: &MappedText,
+    spend: &mut dyn FnMut(usize) -> bool,
+) -> Option<MappedText> {
+    const COMPILE_WORK: usize = 100 * STEP;
+    let delimiter = script.strip_prefix('s')?.chars().next()?;
+    let ["s", pattern, replacement, flags @ ("" | "g")] = script.splitn(4, delimiter).collect::<Vec<_>>()[..]
+    else {
+        return None;
+    };
+    let (pattern, replacement) = (script.slice_ref(pattern), script.slice_ref(replacement));
+    let pattern = translate_pattern(printable(&pattern)?)?;
+    if replacement.contains(['\\', '&', '\n']) || !spend(COMPILE_WORK + input.heap_size()) {
+        return None;
+    }
+    let regex = regex::bytes::RegexBuilder::new(&pattern).unicode(false).build().ok()?;
+    let limit = if flags == "g" { usize::MAX } else { 1 };
+    let (mut output, mut copied, mut start) = (input.slice(0..0), 0, 0);
+    for line in input.split_inclusive('\n') {
+        // An unknown value may match, unless it was put into a line of a template.
+        if line.starts_with('$') {
+            input.slice(start..start + 1).known().filter(|_| spend(STEP))?;
+        }
+        for found in regex.find_iter(line.trim_end_matches('\n').as_bytes()).take(limit) {
+            input
+                .slice_ref(line.get(found.range())?)
+                .known()
+                .filter(|_| spend(STEP + line.len() + replacement.heap_size()))?;
+            output.push(&input.slice(copied..start + found.start()));
+            output.push(&replacement);
+            copied = start + found.end();
+        }
+        start += line.len();
+    }
+    output.push(&input.slice(copied..input.len()));
+    Some(output)
+}

@@ -1,0 +1,206 @@
+//! The syntax within a word: quotes, escapes and expansions.
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_servers::text::shell::is_name_char;
+
+use super::lexer::Lexer;
+use super::syntax::Block;
+
+pub(super) const WORD_END: &str = " \t\n;&|()<>";
+const PARAMETER_OPERATORS: &[&str] = &[
+    ":-", ":=", ":+", ":?", "-", "=", "+", "?", "##", "#", "%%", "%", "//", "/", "^^", ",,", "^", ",", ":",
+    "@",
+];
+
+#[derive(Default)]
+pub(super) struct Word {
+    /// Each with whether it is quoted.
+    pub parts: Vec<(Part, bool)>,
+    pub span: Span,
+}
+
+pub(super) enum Part {
+    Literal(MappedText),
+    Parameter(Box<Parameter>),
+    /// `$(…)`
+    Output(Block),
+    /// `<(…)`
+    OutputFile(Block),
+    Arithmetic(Word),
+    Array(Vec<Word>),
+}
+
+/// `${<prefix><name>[<index>]<operator><operand>/<replacement>}`
+#[derive(Default)]
+pub(super) struct Parameter {
+    pub prefix: Option<&'static str>,
+    pub name: MappedText,
+    pub index: Option<Word>,
+    pub operator: Option<&'static str>,
+    pub operand: Word,
+    pub replacement: Word,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Quoting {
+    None,
+    Double,
+    Heredoc,
+}
+
+impl Word {
+    pub(super) fn literal(text: MappedText) -> Self {
+        Word { span: text.span(), parts: vec![(Part::Literal(text), false)] }
+    }
+
+    /// The text, if it has no quotes or expansions.
+    pub(super) fn unquoted(&self) -> Option<&str> {
+        if let [(Part::Literal(text), false)] = self.parts.as_slice() { text.known() } else { None }
+    }
+
+    /// The variable that it assigns to.
+    pub(super) fn assigned_name(&self) -> Option<&str> {
+        let (Part::Literal(text), false) = self.parts.first()? else { return None };
+        let (name, rest) = text.split_at(text.find(|c| !is_name_char(c))?);
+        (!name.is_empty() && (rest.starts_with(['=', '[']) || rest.starts_with("+="))).then_some(name)
+    }
+}
+
+impl Lexer<'_> {
+    /// A whole word, which is not empty.
+    pub(super) fn argument(&mut self) -> Option<Word> {
+        let start = self.position;
+        let part = match self.eat(&["((", "<(", ">("]) {
+            Some("((") => self.arithmetic()?,
+            Some(_) => Part::OutputFile(self.substitution()?),
+            None => {
+                let mut word = self.word(WORD_END, Quoting::None)?;
+                if word.unquoted().is_some_and(|text| text.ends_with('=')) && self.eat(&["("]).is_some() {
+                    word.parts.push((self.nested(Self::array)?, false));
+                }
+                return (self.position > start).then_some(word);
+            }
+        };
+        Some(Word { parts: vec![(part, true)], span: self.source.slice(start..self.position).span() })
+    }
+
+    /// Reads up to one of the characters in `end`.
+    pub(super) fn word(&mut self, end: &str, quoting: Quoting) -> Option<Word> {
+        let (start, mut parts, is_quoted) = (self.position, Vec::new(), quoting != Quoting::None);
+        while let Some(c) = self.rest().chars().next().filter(|c| !end.contains(*c)) {
+            let mut text = self.take(1);
+            let escapable = if quoting == Quoting::Double { "$`\\\"" } else { "$`\\" };
+            match c {
+                '\\' if self.eat(&["\n"]).is_some() => {}
+                '\\' if self.rest().starts_with(|c| !is_quoted || escapable.contains(c)) => {
+                    parts.push((Part::Literal(self.take(1)), true));
+                }
+                '\'' if !is_quoted => {
+                    parts.push((Part::Literal(self.take_while(|c| c != '\'')), true));
+                    self.eat(&["'"])?;
+                }
+                '"' if quoting != Quoting::Heredoc => {
+                    if self.rest().starts_with('"') {
+                        parts.push((Part::Literal(text.with_text("")), true));
+                    }
+                    parts.extend(self.nested(|lexer| lexer.word("\"", Quoting::Double))?.parts);
+                    self.eat(&["\""])?;
+                }
+                '`' => {
+                    let script = self.until("`", &["\\`", "\\$", "\\\\"])?;
+                    let block = self.nested(|lexer| Lexer::new(&script, lexer.depth).script())?;
+                    parts.push((Part::Output(block), is_quoted));
+                }
+                '$' if !is_quoted && self.eat(&["'"]).is_some() => {
+                    parts.push((Part::Literal(super::text::unescape(&self.until("'", &["\\'"])?)), true));
+                }
+                '$' => parts.push((self.nested(|lexer| lexer.expansion(text, is_quoted))?, is_quoted)),
+                _ => {
+                    text.push(&self.take_while(|c| !end.contains(c) && !"\\'\"`$".contains(c)));
+                    parts.push((Part::Literal(text), is_quoted));
+                }
+            }
+        }
+        Some(Word { parts, span: self.source.slice(start..self.position).span() })
+    }
+
+    /// Reads past `end`, and removes the backslash from `escapes`.
+    fn until(&mut self, end: &'static str, escapes: &[&str]) -> Option<MappedText> {
+        let mut text = MappedText::default();
+        while self.eat(&[end]).is_none() {
+            let length = if self.rest().chars().next()? == '\\' { 2 } else { 1 };
+            let next = self.take(length);
+            text.push(&if escapes.contains(&next.as_str()) { next.slice(1..2) } else { next });
+        }
+        Some(text)
+    }
+
+    fn expansion(&mut self, dollar: MappedText, is_quoted: bool) -> Option<Part> {
+        let mut parameter = Box::<Parameter>::default();
+        match self.eat(&["((", "(", "{"]) {
+            Some("((") => return self.arithmetic(),
+            Some("(") => return self.substitution().map(Part::Output),
+            Some(_) => *parameter = self.braced_parameter(is_quoted)?,
+            None if self.rest().starts_with(|c: char| c.is_ascii_digit()) => parameter.name = self.take(1),
+            None => parameter.name = self.name(),
+        }
+        Some(if parameter.name.is_empty() { Part::Literal(dollar) } else { Part::Parameter(parameter) })
+    }
+
+    fn name(&mut self) -> MappedText {
+        if self.rest().starts_with(|c| "@*#?$!-".contains(c)) {
+            self.take(1)
+        } else {
+            self.take_while(is_name_char)
+        }
+    }
+
+    fn braced_parameter(&mut self, is_quoted: bool) -> Option<Parameter> {
+        let prefix = if self.rest().get(1..2) == Some("}") { None } else { self.eat(&["#", "!"]) };
+        let name = Some(self.name()).filter(|name| !name.is_empty())?;
+        let mut parameter = Parameter { prefix, name, ..Parameter::default() };
+        if self.eat(&["["]).is_some() {
+            parameter.index = Some(self.word("]", Quoting::None)?);
+            self.eat(&["]"])?;
+        }
+        parameter.operator = self.eat(PARAMETER_OPERATORS);
+        parameter.operand = match parameter.operator {
+            None => Word::default(),
+            Some("/" | "//") => self.word("/}", Quoting::None)?,
+            Some(operator) if is_quoted && !operator.starts_with(['#', '%']) => {
+                self.word("}", Quoting::Double)?
+            }
+            Some(_) => self.word("}", Quoting::None)?,
+        };
+        if self.eat(&["/"]).is_some() {
+            parameter.replacement = self.word("}", Quoting::None)?;
+        }
+        self.eat(&["}"]).map(|_| parameter)
+    }
+
+    fn substitution(&mut self) -> Option<Block> {
+        self.nested(Self::commands).filter(|_| self.eat(&[")"]).is_some())
+    }
+
+    fn arithmetic(&mut self) -> Option<Part> {
+        let (mut expression, mut open) = (self.word("()", Quoting::Double)?, 0_usize);
+        while open > 0 || self.eat(&["))"]).is_none() {
+            open = if self.rest().starts_with('(') { open + 1 } else { open.checked_sub(1)? };
+            expression.parts.push((Part::Literal(self.take(1)), true));
+            expression.parts.extend(self.word("()", Quoting::Double)?.parts);
+        }
+        Some(Part::Arithmetic(expression))
+    }
+
+    fn array(&mut self) -> Option<Part> {
+        let mut elements = Vec::new();
+        loop {
+            self.skip_blanks();
+            match self.eat(&[")", "\n"]) {
+                Some(")") => return Some(Part::Array(elements)),
+                Some(_) => {}
+                None => elements.push(self.argument()?),
+            }
+        }
+    }
+}

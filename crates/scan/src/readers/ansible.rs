@@ -1,0 +1,129 @@
+//! Ansible tasks that start a server, as a container or as a plain command. Jinja expressions are unknown values.
+
+use cachewright_diagnostic::MappedText;
+
+use super::compose;
+use super::dockerfile::shell_command;
+use super::variables::{Budget, LimitExceeded, SERVER_BYTES, VALUE_OVERHEAD_BYTES};
+use crate::loader::InputFile;
+use crate::process::{FileEntry, Process, shell};
+use crate::server::{exits_immediately, server_binary};
+use crate::yaml::{Yaml, YamlValue};
+use crate::{ExistingServer, Loader};
+
+const TASK_LISTS: [&str; 7] = ["tasks", "pre_tasks", "post_tasks", "handlers", "block", "rescue", "always"];
+/// Parameters of the container modules that have another name in Compose.
+const COMPOSE_NAMES: [(&str, &str); 6] = [
+    ("env", "environment"),
+    ("memory", "mem_limit"),
+    ("network", "network_mode"),
+    ("publish", "ports"),
+    ("published_ports", "ports"),
+    ("volume", "volumes"),
+];
+
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let (mut servers, budget) = (Vec::new(), Budget::default());
+    for file in inputs {
+        let documents = Yaml::parse_or_report(&file.text, &mut loader.diagnostics);
+        let result = documents.iter().try_for_each(|tasks| {
+            budget.spend(tasks.node_count() * VALUE_OVERHEAD_BYTES, tasks.span)?;
+            let tasks = tasks
+                .try_map_scalars(&|text| budget.spend(text.len(), text.span()).map(|()| mask_jinja(text)))?;
+            read_tasks(&tasks, file, &budget, loader).map(|found| servers.extend(found))
+        });
+        loader.diagnostics.extend(result.err().map(Into::into));
+    }
+    servers
+}
+
+fn read_tasks(
+    tasks: &Yaml,
+    file: &InputFile,
+    budget: &Budget,
+    loader: &mut Loader<'_>,
+) -> Result<Vec<ExistingServer>, LimitExceeded> {
+    let mut servers = Vec::new();
+    for task in tasks.items() {
+        for (key, parameters) in task.entries() {
+            let name = parameters["name"]
+                .text()
+                .filter(|name| name.known().is_some())
+                .or(task["name"].text())
+                .unwrap_or(key);
+            let line = parameters.shorthand_for("cmd").text();
+            let is_stopped = matches!(parameters["state"].as_str(), Some("absent" | "stopped"));
+            let found = match key.rsplit('.').next().unwrap_or_default() {
+                list if TASK_LISTS.contains(&list) => read_tasks(parameters, file, budget, loader)?,
+                "docker" | "docker_container" | "docker_swarm_service" | "podman_container"
+                    if !is_stopped && !parameters["image"].is_null() =>
+                {
+                    compose::read_service(name.clone(), &to_service(parameters), file, loader)?
+                }
+                "shell" => read_command(name, line.map(shell_command).unwrap_or_default(), loader),
+                "command" => {
+                    let argv = parameters["argv"].items().iter().filter_map(Yaml::text).cloned();
+                    read_command(
+                        name,
+                        line.and_then(shell::split_words).unwrap_or_else(|| argv.collect()),
+                        loader,
+                    )
+                }
+                _ => continue,
+            };
+            budget.spend(found.len() * SERVER_BYTES, key.span())?;
+            servers.extend(found);
+        }
+    }
+    Ok(servers)
+}
+
+fn to_service(parameters: &Yaml) -> Yaml {
+    let convert = |(key, value): &(MappedText, Yaml)| {
+        let renamed = COMPOSE_NAMES.iter().find(|(name, _)| *name == key.as_str());
+        // Unlike Compose, Ansible keeps words such as `>password`.
+        let words = value.text().filter(|_| key.as_str() == "command").and_then(shell::split_words);
+        let items = words
+            .map(|words| words.into_iter().map(|word| value.with_value(YamlValue::Scalar(word))).collect());
+        (
+            renamed.map_or_else(|| key.clone(), |(_, name)| key.with_text(*name)),
+            items.map_or_else(|| value.clone(), |items| value.with_value(YamlValue::Sequence(items))),
+        )
+    };
+    parameters.with_value(YamlValue::Mapping(parameters.entries().iter().map(convert).collect()))
+}
+
+fn read_command(name: &MappedText, args: Vec<MappedText>, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let mut process = Process { args, working_dir: "/".into(), ..Process::default() };
+    process.env.unread_source = Some(name.span());
+    let calls = shell::trace(process, &|path| server_binary(path).is_some(), loader)
+        .invocations
+        .into_iter()
+        .map(|call| call.process);
+    let start = |mut process: Process| {
+        process.files.insert(
+            "/".as_ref(),
+            FileEntry::Unknown("it is on the managed host".to_owned()),
+            name.span(),
+        );
+        ExistingServer::from_process(name, &process, loader)
+    };
+    calls.filter(|process| !exits_immediately(&process.args)).map(start).collect()
+}
+
+/// Replaces each `{{ … }}`, and everything from the first statement to the last, with a placeholder.
+fn mask_jinja(text: &MappedText) -> MappedText {
+    let (mut masked, mut rest) = (MappedText::default(), text.as_str());
+    while let Some(start) = rest.as_bytes().windows(2).position(|pair| matches!(pair, b"{{" | b"{%")) {
+        let (literal, tail) = rest.split_at(start);
+        let end = if tail.starts_with("{{") { tail.find("}}") } else { tail.rfind("%}") };
+        let (expression, after) = tail.split_at(end.map_or(tail.len(), |end| end + 2));
+        let name = expression.split([' ', '{', '}', '|', '(', '%', '-']).find(|word| !word.is_empty());
+        let name = name.filter(|name| name.starts_with(char::is_alphabetic)).unwrap_or("value");
+        masked.push(&text.slice_ref(literal));
+        masked.push(&MappedText::unknown(name, text.slice_ref(expression).span()));
+        rest = after;
+    }
+    masked.push(&text.slice_ref(rest));
+    masked
+}

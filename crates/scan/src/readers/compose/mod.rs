@@ -1,0 +1,85 @@
+//! Compose projects. `project` merges the files into one definition per service, and `service` turns that into a
+//! container. Services of all profiles are read.
+
+mod dotenv;
+mod grouping;
+mod merge;
+mod mounts;
+mod network;
+mod project;
+mod service;
+#[cfg(test)]
+mod tests;
+mod unset_variable;
+
+use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
+
+pub(crate) use self::grouping::{compose_projects, is_compose_override, is_default_compose_file};
+use self::project::{Project, Service};
+use super::variables::{LimitExceeded, SERVER_BYTES};
+use crate::loader::InputFile;
+use crate::yaml::Yaml;
+use crate::{ExistingServer, FileKind, Loader, ReadError};
+
+/// Reads the inputs like `docker compose -f a -f b`. The default file alone gets its override file.
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let mut files = inputs.to_vec();
+    if let [file] = inputs {
+        files.extend(load_override_file(file, loader));
+    }
+    let servers = Project::load(&files, loader).and_then(|project| servers(&project, loader));
+    servers.map_err(|limit| loader.diagnostics.push(limit.into())).unwrap_or_default()
+}
+
+/// Reads a container that another format declares with the attributes of a service.
+pub(super) fn read_service(
+    name: MappedText,
+    definition: &Yaml,
+    file: &InputFile,
+    loader: &mut Loader<'_>,
+) -> Result<Vec<ExistingServer>, LimitExceeded> {
+    let mut project = Project::default();
+    project.set_dir(file, file.dir());
+    let definition = merge::normalize("", definition);
+    project.services.insert(name.to_string(), Service { name, definition, ..Service::default() });
+    servers(&project, loader)
+}
+
+fn load_override_file(file: &InputFile, loader: &mut Loader<'_>) -> Option<InputFile> {
+    let start = file.text.span().shrink_to_start();
+    for path in grouping::override_files(&file.path) {
+        match loader.load(&path, FileKind::Manifest, start) {
+            Ok(file) => return Some(file),
+            // An override file that has only comments does not look like a Compose file.
+            Err(ReadError::NotFound | ReadError::WrongKind(_)) => {}
+            Err(error) => {
+                let title = format!("cannot read {}: {error}", path.display());
+                loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, start, title));
+                break;
+            }
+        }
+    }
+    None
+}
+
+fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingServer>, LimitExceeded> {
+    let mut services: Vec<&Service> =
+        project.services.values().filter(|service| service.can_affect_server()).collect();
+    services.sort_by_key(|service| service.name.span());
+    let (mounts, links) = (mounts::Mounts::new(project)?, network::Links::new(project));
+    let mut servers = Vec::new();
+    for service in services {
+        let found = service.to_container(project, &mounts, &links, loader)?.servers(loader);
+        if !found.is_empty() {
+            project.budget.spend(found.len() * SERVER_BYTES, service.name.span())?;
+            unset_variable::check(service, project, loader)?;
+        }
+        servers.extend(found.into_iter().map(|server| (service, server)));
+    }
+    mounts.mark_shared(&mut servers);
+    let is_disposable = project.services.values().any(Service::is_disposable_database);
+    for runtime in servers.iter_mut().flat_map(|(_, server)| &mut server.runtime) {
+        runtime.is_in_disposable_stack = is_disposable;
+    }
+    Ok(servers.into_iter().map(|(_, server)| server).collect())
+}

@@ -1,0 +1,301 @@
+//! A service's volumes, tmpfs mounts, configs and secrets.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::runtime::{Mount, Storage};
+use cachewright_model::{Unknown, UnknownScope};
+
+use super::project::{Project, Service};
+use crate::loader::normalize;
+use crate::process::{Container, FileEntry};
+use crate::readers::variables::LimitExceeded;
+use crate::yaml::Yaml;
+use crate::{ExistingServer, FileKind, Loader, ReadError};
+
+/// The attributes of a service that mount something, with the directory for relative targets.
+const SECTIONS: [(&str, &str); 5] =
+    [("volumes", "/"), ("mounts", "/"), ("tmpfs", "/"), ("configs", "/"), ("secrets", "/run/secrets")];
+
+enum MountSource {
+    Bind(MappedText),
+    Volume(MappedText),
+    Anonymous,
+    Tmpfs,
+    Config(Yaml),
+    Secret(Yaml),
+}
+
+struct MountSpec {
+    source: MountSource,
+    target: MappedText,
+    is_read_only: bool,
+    span: Span,
+}
+
+/// The mounts of all services.
+pub(super) struct Mounts<'p> {
+    project: &'p Project,
+    /// By service and target.
+    specs: BTreeMap<&'p str, BTreeMap<PathBuf, MountSpec>>,
+    /// How often each named volume is mounted.
+    volume_users: BTreeMap<String, usize>,
+}
+
+impl<'p> Mounts<'p> {
+    pub(super) fn new(project: &'p Project) -> Result<Self, LimitExceeded> {
+        let mut mounts = Mounts { project, specs: BTreeMap::new(), volume_users: BTreeMap::new() };
+        for (name, service) in &project.services {
+            let specs = parse_service(service, project)?;
+            for spec in specs.values() {
+                if let MountSource::Volume(volume) = &spec.source {
+                    *mounts.volume_users.entry(volume.to_string()).or_default() += 1;
+                }
+            }
+            mounts.specs.insert(name, specs);
+        }
+        Ok(mounts)
+    }
+
+    pub(super) fn add_to(&self, container: &mut Container, service: &Service, loader: &mut Loader<'_>) {
+        let specs = &self.specs[service.name.as_str()];
+        container.runtime.mounts.retain(|from_image| !specs.contains_key(&from_image.path));
+        for (path, spec) in specs {
+            loader.sources.tainted_words.record(&spec.target);
+            if spec.target.known().is_none() {
+                let reason = "cannot tell where this is mounted";
+                container.unknowns.push(Unknown::new(UnknownScope::Runtime, spec.span, reason));
+                continue;
+            }
+            // Docker fills a new volume with the image's files. Other mounts hide them.
+            let is_volume = matches!(spec.source, MountSource::Volume(_) | MountSource::Anonymous);
+            if !is_volume || container.files.entries_below(path).next().is_none() {
+                let content = self.content(spec, service, loader);
+                container.files.mount(
+                    path,
+                    content.unwrap_or_else(|error| FileEntry::Unknown(error.to_string())),
+                    spec.span,
+                );
+            }
+            container.runtime.mounts.push(Mount {
+                path: path.clone(),
+                storage: self.storage(&spec.source),
+                is_read_only: spec.is_read_only,
+                is_single_file: spec.is_single_file(),
+                shared_with: None,
+                source: self.source_names(&spec.source),
+                span: spec.span,
+            });
+        }
+    }
+
+    fn content(
+        &self,
+        spec: &MountSpec,
+        service: &Service,
+        loader: &mut Loader<'_>,
+    ) -> Result<FileEntry, ReadError> {
+        let unknown = |reason: &str| FileEntry::Unknown(reason.to_owned());
+        Ok(match &spec.source {
+            MountSource::Bind(path) => FileEntry::Repository(self.project.resolve_path(path)?),
+            MountSource::Volume(name) if self.volume_users[name.as_str()] > 1 => {
+                unknown("it is on a volume that another service may fill")
+            }
+            // The image, an earlier run or the user may have put files there.
+            MountSource::Volume(_) | MountSource::Anonymous if !self.is_new_data_volume(spec) => {
+                unknown("it is on a volume")
+            }
+            MountSource::Volume(_) | MountSource::Anonymous | MountSource::Tmpfs => FileEntry::Directory,
+            MountSource::Config(resource) | MountSource::Secret(resource) => {
+                match ["file", "content", "environment"].map(|key| resource[key].text()) {
+                    [Some(path), ..] if matches!(spec.source, MountSource::Secret(_)) => {
+                        FileEntry::File(self.project.read(path, FileKind::Confidential, loader)?.text)
+                    }
+                    [Some(path), ..] => FileEntry::Repository(self.project.resolve_path(path)?),
+                    [_, Some(content), _] => FileEntry::File(content.clone()),
+                    [.., Some(name)] => FileEntry::File(service.variables.get(name, name.span())),
+                    _ => unknown("it is defined outside the project"),
+                }
+            }
+        })
+    }
+
+    fn is_new_data_volume(&self, spec: &MountSpec) -> bool {
+        let volume = match &spec.source {
+            MountSource::Volume(name) => self.project.resource("volumes", name),
+            _ => Yaml::default(),
+        };
+        let is_new = volume["external"].is_null() && volume["driver_opts"].is_null();
+        is_new && Path::new(spec.target.as_str()).ends_with("data")
+    }
+
+    fn source_names(&self, source: &MountSource) -> Vec<MappedText> {
+        match source {
+            MountSource::Bind(path) => vec![path.clone()],
+            MountSource::Volume(key) => {
+                let volume = self.project.resource("volumes", key);
+                let name = volume["name"].text().unwrap_or(key);
+                std::iter::once(name).chain(volume["driver_opts"]["device"].text()).cloned().collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn storage(&self, source: &MountSource) -> Storage {
+        let is_tmpfs = |name: &str| {
+            self.project.resource("volumes", name)["driver_opts"]["type"].as_str() == Some("tmpfs")
+        };
+        match source {
+            MountSource::Volume(name) if is_tmpfs(name) => Storage::Memory,
+            MountSource::Bind(_) | MountSource::Volume(_) => Storage::Persistent,
+            MountSource::Anonymous => Storage::Ephemeral,
+            MountSource::Tmpfs => Storage::Memory,
+            MountSource::Config(_) | MountSource::Secret(_) => Storage::Config,
+        }
+    }
+
+    /// Sets `shared_with` where servers that run at the same time mount the same storage.
+    pub(super) fn mark_shared(&self, servers: &mut [(&Service, ExistingServer)]) {
+        let mut first_users = BTreeMap::new();
+        for (service, server) in servers {
+            let Some(runtime) = &mut server.runtime else { continue };
+            // Services with different profiles are usually alternatives.
+            let profiles: Vec<_> = service.definition["profiles"].items().iter().map(Yaml::as_str).collect();
+            for mount in &mut runtime.mounts {
+                let storage = match self.specs[service.name.as_str()]
+                    .get(&mount.path)
+                    .map(|spec| &spec.source)
+                {
+                    Some(MountSource::Bind(path) | MountSource::Volume(path)) if !mount.is_read_only => path,
+                    _ => continue,
+                };
+                let key = self.project.resolve_path(storage).ok().filter(|_| storage.starts_with('.'));
+                let key = (key.ok_or(storage.as_str()), profiles.clone());
+                let (user, span) = *first_users.entry(key).or_insert((service.name.as_str(), mount.span));
+                let has_replicas = runtime.replicas.is_some_and(|replicas| replicas.value > 1);
+                mount.shared_with = (has_replicas || user != service.name.as_str()).then_some(span);
+            }
+        }
+    }
+}
+
+/// The last mount of a target wins.
+fn parse_service(
+    service: &Service,
+    project: &Project,
+) -> Result<BTreeMap<PathBuf, MountSpec>, LimitExceeded> {
+    let mut specs = BTreeMap::new();
+    let mut add = |dir: &str, spec: MountSpec| {
+        project.budget.spend(spec.target.len(), spec.span)?;
+        specs.insert(normalize(&Path::new(dir).join(spec.target.as_str())), spec);
+        Ok(())
+    };
+    for entry in service.definition["volumes_from"].items() {
+        let text = entry.as_str().unwrap_or_default();
+        let Some(other) = text.split(':').next().and_then(|name| project.services.get(name)) else {
+            let target = MappedText::unknown("target", entry.span);
+            add(
+                "/",
+                MountSpec { source: MountSource::Anonymous, target, is_read_only: false, span: entry.span },
+            )?;
+            continue;
+        };
+        for spec in other.definition["volumes"].items().iter().filter_map(MountSpec::volume) {
+            add("/", MountSpec { is_read_only: spec.is_read_only || text.ends_with(":ro"), ..spec })?;
+        }
+    }
+    for (section, dir) in SECTIONS {
+        let parse = |entry| match section {
+            "tmpfs" => MountSpec::tmpfs(entry),
+            "configs" | "secrets" => MountSpec::resource(section, entry, project),
+            _ => MountSpec::volume(entry),
+        };
+        service.definition[section]
+            .one_or_many()
+            .iter()
+            .filter_map(parse)
+            .try_for_each(|spec| add(dir, spec))?;
+    }
+    Ok(specs)
+}
+
+impl MountSpec {
+    /// Parses `[SOURCE:]TARGET[:OPTIONS]` or the long syntax.
+    fn volume(entry: &Yaml) -> Option<Self> {
+        let Some(text) = entry.text() else {
+            let source = match (entry["type"].as_str(), entry["source"].text().cloned()) {
+                (Some("tmpfs"), _) => MountSource::Tmpfs,
+                // Coolify creates the file from this extension.
+                _ if !entry["content"].is_null() => MountSource::Config(entry.clone()),
+                (Some("bind"), Some(path)) => MountSource::Bind(path),
+                (_, Some(mut name)) => {
+                    if let Some(subpath) = entry["volume"]["subpath"].as_str() {
+                        name.push_str(&format!("/{subpath}"));
+                    }
+                    MountSource::Volume(name)
+                }
+                (_, None) => MountSource::Anonymous,
+            };
+            let target = entry["target"].text()?.clone();
+            return Some(MountSpec {
+                source,
+                target,
+                is_read_only: entry["read_only"].is_true(),
+                span: entry.span,
+            });
+        };
+        let (source, target, options) = match text.split(':').collect::<Vec<_>>()[..] {
+            [target] => ("", target, ""),
+            [target, options @ ("ro" | "rw")] => ("", target, options),
+            [drive, path, target, ref options @ ..] if drive.len() == 1 && target.starts_with('/') => {
+                (&text[..path.len() + 2], target, options.first().copied().unwrap_or_default())
+            }
+            [source, target] => (source, target, ""),
+            [source, target, options, ..] => (source, target, options),
+            [] => return None,
+        };
+        let source = match text.slice_ref(source) {
+            source if source.is_empty() => MountSource::Anonymous,
+            source if source.starts_with(['.', '/', '~', '$']) || source.contains(':') => {
+                MountSource::Bind(source)
+            }
+            source => MountSource::Volume(source),
+        };
+        let is_read_only = options.split(',').any(|option| option == "ro");
+        Some(MountSpec { source, target: text.slice_ref(target), is_read_only, span: entry.span })
+    }
+
+    fn tmpfs(entry: &Yaml) -> Option<Self> {
+        let text = entry.text()?;
+        let target = text.slice_ref(text.split(':').next()?);
+        Some(MountSpec { source: MountSource::Tmpfs, target, is_read_only: false, span: entry.span })
+    }
+
+    /// Compose mounts a file read-only, but copies inline content into the container.
+    fn resource(section: &'static str, entry: &Yaml, project: &Project) -> Option<Self> {
+        let name = entry.shorthand_for("source").text()?;
+        let resource = project.resource(section, name);
+        Some(MountSpec {
+            is_read_only: resource["content"].is_null() && resource["environment"].is_null(),
+            source: if section == "secrets" {
+                MountSource::Secret(resource)
+            } else {
+                MountSource::Config(resource)
+            },
+            target: entry["target"].text().unwrap_or(name).clone(),
+            span: entry.span,
+        })
+    }
+
+    /// Goes by the name, because the source may only exist on the user's host.
+    fn is_single_file(&self) -> bool {
+        let has_file_name =
+            |path: &str| Path::new(path).extension().is_some_and(|extension| extension != "d");
+        match &self.source {
+            MountSource::Bind(source) => has_file_name(source) && has_file_name(&self.target),
+            MountSource::Config(_) | MountSource::Secret(_) => self.is_read_only,
+            _ => false,
+        }
+    }
+}

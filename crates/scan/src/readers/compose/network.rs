@@ -1,0 +1,143 @@
+//! A service's addresses, network mode and published ports.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+
+use cachewright_diagnostic::{MappedText, Span, Spanned};
+use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort};
+use cachewright_model::{Unknown, UnknownScope};
+
+use super::project::{Project, Service};
+use crate::process::Container;
+use crate::yaml::Yaml;
+
+const MAX_PORTS: usize = 256;
+
+/// How services refer to each other, by the name of the one that they refer to.
+#[derive(Default)]
+pub(super) struct Links<'p> {
+    aliases: BTreeMap<&'p str, Vec<&'p str>>,
+    /// Those whose network another service joins, with that `network_mode`.
+    joined: BTreeMap<&'p str, (&'p Service, Span)>,
+}
+
+impl<'p> Links<'p> {
+    pub(super) fn new(project: &'p Project) -> Self {
+        let mut links = Links::default();
+        for Service { definition, .. } in project.services.values() {
+            for (name, alias) in
+                definition["links"].items().iter().filter_map(|link| link.as_str()?.split_once(':'))
+            {
+                links.aliases.entry(name).or_default().push(alias);
+            }
+            if let Some(owner) = joined_service(definition).and_then(|name| project.services.get(name)) {
+                links.joined.insert(owner.name.as_str(), (owner, definition["network_mode"].span));
+            }
+        }
+        links
+    }
+}
+
+fn joined_service(definition: &Yaml) -> Option<&str> {
+    definition["network_mode"].as_str()?.strip_prefix("service:")
+}
+
+pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Container) {
+    let shared = links.joined.get(joined_service(&service.definition).unwrap_or(&service.name));
+    let owner = shared.map_or(service, |(owner, _)| owner);
+    let mode = owner.definition["network_mode"].text().and_then(network_mode);
+    container.runtime.network = mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
+    container.addresses = addresses(owner, links);
+    // Docker ignores `ports` on the host's network.
+    if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
+        add_ports(&owner.definition["ports"], container);
+    }
+}
+
+fn network_mode(text: &MappedText) -> Option<Spanned<NetworkMode>> {
+    let mode = match text.known() {
+        Some("host") => NetworkMode::Host,
+        Some("none") => NetworkMode::Disabled,
+        Some(name) if name.contains(':') => NetworkMode::Shared,
+        Some(_) => return None,
+        None => NetworkMode::Unknown,
+    };
+    Some(Spanned::new(mode, text.span()))
+}
+
+fn addresses(Service { name, definition, .. }: &Service, links: &Links<'_>) -> Vec<String> {
+    let in_networks = definition["networks"].entries().iter().flat_map(|(_, network)| {
+        [&network["ipv4_address"], &network["ipv6_address"]].into_iter().chain(network["aliases"].items())
+    });
+    let own = [&definition["container_name"], &definition["hostname"]].into_iter().chain(in_networks);
+    let known = std::iter::once(name).chain(own.filter_map(Yaml::text)).filter_map(MappedText::known);
+    let aliases = links.aliases.get(name.as_str()).into_iter().flatten().copied();
+    let mut seen = BTreeSet::new();
+    known.chain(aliases).filter(|address| seen.insert(*address)).map(str::to_owned).collect()
+}
+
+fn add_ports(entries: &Yaml, container: &mut Container) {
+    let (ports, mut seen) = (&mut container.runtime.ports, BTreeSet::new());
+    for entry in entries.one_or_many() {
+        let mut report =
+            |reason: &str| container.unknowns.push(Unknown::new(UnknownScope::Runtime, entry.span, reason));
+        let Some(parsed) = parse_ports(entry) else {
+            report("cannot tell which port this publishes");
+            continue;
+        };
+        let new = parsed.filter(|port| seen.insert((port.target, port.published, port.is_udp, port.scope)));
+        ports.extend(new.take(MAX_PORTS + 1));
+        if ports.len() > MAX_PORTS {
+            return report(&format!("it exceeds the limit of {MAX_PORTS} published ports"));
+        }
+    }
+}
+
+/// Parses `[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]` or the long syntax. Ports may be ranges.
+fn parse_ports(entry: &Yaml) -> Option<impl Iterator<Item = PublishedPort>> {
+    let fields = match entry.as_str() {
+        Some(text) => {
+            let (mapping, protocol) = text.split_once('/').unwrap_or((text, ""));
+            let mut parts = mapping.rsplitn(3, ':');
+            [parts.next(), parts.next(), parts.next(), Some(protocol)]
+        }
+        None => ["target", "published", "host_ip", "protocol"].map(|key| entry[key].as_str()),
+    };
+    let [target, published, address, protocol] = fields.map(Option::unwrap_or_default);
+    // In `${BIND}:6379`, the variable may have an address as well.
+    let may_hide_address =
+        published.split('$').skip(1).any(|name| !name.to_ascii_uppercase().contains("PORT"));
+    let scope = if address.is_empty() && may_hide_address { PortScope::Unknown } else { scope(address) };
+    let targets = parse_range(target)?;
+    let mut published =
+        parse_range(published).filter(|range| range.len() == targets.len() && *range.start() > 0);
+    Some(targets.map(move |target| PublishedPort {
+        target,
+        published: published.as_mut().and_then(Iterator::next),
+        is_udp: protocol.eq_ignore_ascii_case("udp"),
+        scope,
+        span: entry.span,
+    }))
+}
+
+fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    Some(first.parse().ok()?..=last.parse().ok()?)
+}
+
+fn scope(address: &str) -> PortScope {
+    /// 100.64.0.0/10, which VPNs such as Tailscale use.
+    fn is_shared(octets: [u8; 4]) -> bool {
+        matches!(octets, [100, 64..128, ..])
+    }
+    match address.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(ip) if ip.is_loopback() => PortScope::Loopback,
+        Ok(IpAddr::V4(ip)) if ip.is_private() || ip.is_link_local() || is_shared(ip.octets()) => {
+            PortScope::Restricted
+        }
+        Ok(IpAddr::V6(ip)) if ip.is_unique_local() || ip.is_unicast_link_local() => PortScope::Restricted,
+        Err(_) if !address.is_empty() => PortScope::Unknown,
+        _ => PortScope::AllInterfaces,
+    }
+}

@@ -1,0 +1,259 @@
+//! Loads Compose files as `docker compose config` does: it interpolates them, follows `extends` and `include`, and
+//! merges the results.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use cachewright_diagnostic::{Diagnostic, MappedText, SourceId, Span, builtin};
+use cachewright_model::{Unknown, UnknownScope};
+
+use super::dotenv;
+use super::merge::{is_reset, merge, normalize};
+use crate::loader::InputFile;
+use crate::readers::variables::{Budget, LimitExceeded, MAX_DEPTH, VALUE_OVERHEAD_BYTES, Variables};
+use crate::yaml::Yaml;
+use crate::{FileKind, Loader, ReadError, loader};
+
+const RESOURCE_SECTIONS: [&str; 3] = ["volumes", "configs", "secrets"];
+
+#[derive(Default)]
+pub(super) struct Project {
+    pub services: BTreeMap<String, Service>,
+    pub budget: Budget,
+    /// Top-level volumes, configs and secrets, by section and name.
+    resources: BTreeMap<(&'static str, String), Yaml>,
+    /// The directory that the paths in each file are relative to.
+    dirs: BTreeMap<SourceId, PathBuf>,
+    parsed: BTreeMap<PathBuf, Vec<Yaml>>,
+}
+
+#[derive(Default)]
+pub(super) struct Service {
+    pub name: MappedText,
+    pub definition: Yaml,
+    pub variables: Rc<Variables>,
+    pub unknowns: Vec<Unknown>,
+}
+
+/// What a file inherits from the one that refers to it.
+#[derive(Clone, Default)]
+struct Scope {
+    variables: Rc<Variables>,
+    /// Env files that may override any default.
+    unknowns: Vec<Unknown>,
+    dir: PathBuf,
+    depth: usize,
+}
+
+impl Scope {
+    fn nested(&self, dir: &Path, span: Span) -> Result<Scope, LimitExceeded> {
+        let nested = Scope { dir: dir.into(), depth: self.depth + 1, ..self.clone() };
+        if nested.depth > MAX_DEPTH { Err(LimitExceeded(span)) } else { Ok(nested) }
+    }
+}
+
+/// Version 1 of the format has the services at the top level.
+pub(super) fn services(document: &Yaml) -> impl Iterator<Item = &(MappedText, Yaml)> {
+    let keys = ["services", "include", "version"].iter().chain(&RESOURCE_SECTIONS);
+    let is_v1 = keys.into_iter().all(|key| document[key].is_null());
+    let section = if is_v1 { document } else { &document["services"] };
+    section.entries().iter().filter(move |(name, _)| !(is_v1 && name.starts_with("x-")))
+}
+
+impl Project {
+    /// Paths and `.env` are relative to the first file.
+    pub(super) fn load(files: &[InputFile], loader: &mut Loader<'_>) -> Result<Self, LimitExceeded> {
+        let mut project = Project::default();
+        let Some(first) = files.first() else { return Ok(project) };
+        let start = first.text.span().shrink_to_start();
+        let mut variables = Variables::default();
+        variables.values.insert("PWD".to_owned(), MappedText::derived(".", start));
+        let mut scope = Scope { variables: Rc::new(variables), dir: first.dir().into(), ..Scope::default() };
+        project.load_variables(&mut scope, &[], start, loader)?;
+        files.iter().try_for_each(|file| project.add_file(file, &scope, loader))?;
+        Ok(project)
+    }
+
+    pub(super) fn set_dir(&mut self, file: &InputFile, dir: &Path) {
+        self.dirs.insert(file.text.span().source, dir.into());
+    }
+
+    /// Resolves a path against the file that names it. Fails for a path that only exists on the user's host.
+    pub(super) fn resolve_path(&self, path: &MappedText) -> Result<PathBuf, ReadError> {
+        let Some(known) = path.known() else {
+            return Err(ReadError::Unavailable("its path depends on a variable".to_owned()));
+        };
+        let is_relative = !known.starts_with(['/', '~']) && !known.contains(':');
+        let dir = self.dirs.get(&path.span().source).filter(|_| is_relative).ok_or(ReadError::NotFound)?;
+        Ok(loader::normalize(&dir.join(known)))
+    }
+
+    pub(super) fn read(
+        &self,
+        path: &MappedText,
+        kind: FileKind,
+        loader: &mut Loader<'_>,
+    ) -> Result<InputFile, ReadError> {
+        loader.load(&self.resolve_path(path)?, kind, path.span())
+    }
+
+    pub(super) fn resource(&self, section: &'static str, name: &str) -> Yaml {
+        self.resources.get(&(section, name.to_owned())).cloned().unwrap_or_default()
+    }
+
+    /// Adds the variables of `env_files`, or else of `.env`. Those that the scope already has take precedence.
+    fn load_variables(
+        &self,
+        scope: &mut Scope,
+        env_files: &[Yaml],
+        span: Span,
+        loader: &mut Loader<'_>,
+    ) -> Result<(), LimitExceeded> {
+        let mut variables = scope.variables.try_clone(&self.budget, span)?;
+        let mut paths: Vec<_> =
+            env_files.iter().filter_map(Yaml::text).map(|path| self.resolve_path(path)).collect();
+        if env_files.is_empty() {
+            paths.push(Ok(scope.dir.join(".env")));
+        }
+        for path in paths.iter().flatten() {
+            match loader.load(path, FileKind::Confidential, span) {
+                Ok(file) => {
+                    let assignments = dotenv::evaluate(&file.text, &variables, &self.budget)?.into_iter();
+                    variables
+                        .values
+                        .extend(assignments.filter(|(name, _)| !scope.variables.values.contains_key(name)));
+                }
+                Err(ReadError::NotFound) => {}
+                // `.env` is also a common name for a Python virtual environment.
+                Err(_) if loader.files.list_dir(path).is_some() => {}
+                Err(error) => {
+                    let reason = format!("cannot read the project's env file: {error}");
+                    scope.unknowns = vec![Unknown::new(UnknownScope::AnyLine, span, reason)];
+                }
+            }
+        }
+        for name in dotenv::EXAMPLE_FILES {
+            let text =
+                loader.files.read_as(&scope.dir.join(name), FileKind::Confidential).unwrap_or_default();
+            self.budget.spend(text.len(), span)?;
+            let assigned = dotenv::parse(&text).into_iter().filter(|(_, value)| !value.is_empty());
+            variables.expected.extend(assigned.map(|(name, _)| name.to_owned()));
+        }
+        scope.variables = Rc::new(variables);
+        Ok(())
+    }
+
+    fn parse(&mut self, file: &InputFile, loader: &mut Loader<'_>) -> Result<Vec<Yaml>, LimitExceeded> {
+        self.budget.spend(file.text.len(), file.text.span().shrink_to_start())?;
+        let parse = || Yaml::parse_or_report(&file.text, &mut loader.diagnostics);
+        Ok(self.parsed.entry(file.path.clone()).or_insert_with(parse).clone())
+    }
+
+    fn interpolate(&self, node: &Yaml, scope: &Scope) -> Result<Yaml, LimitExceeded> {
+        self.budget.spend(node.node_count() * VALUE_OVERHEAD_BYTES, node.span)?;
+        node.try_map_scalars(&|text| scope.variables.interpolate(text, &self.budget))
+    }
+
+    fn add_file(
+        &mut self,
+        file: &InputFile,
+        scope: &Scope,
+        loader: &mut Loader<'_>,
+    ) -> Result<(), LimitExceeded> {
+        self.set_dir(file, &scope.dir);
+        for document in self.parse(file, loader)? {
+            if let Some(image) = document["image"].text() {
+                let title =
+                    "cannot check this file: `image` is outside of a service, so the indentation is wrong";
+                loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, image.span(), title));
+            }
+            for entry in self.interpolate(&document["include"], scope)?.items() {
+                self.include(entry, scope, loader)?;
+            }
+            for section in RESOURCE_SECTIONS {
+                for (name, overlay) in self.interpolate(&document[section], scope)?.entries() {
+                    let resource = self.resources.entry((section, name.to_string())).or_default();
+                    *resource = merge(section, resource, &normalize(section, overlay));
+                    self.budget.spend(resource.node_count(), overlay.span)?;
+                }
+            }
+            for (name, definition) in services(&document) {
+                let overlay = self.resolve_extends(definition, file, scope, loader)?;
+                self.add_service(Service { name: name.clone(), ..overlay })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_service(&mut self, overlay: Service) -> Result<(), LimitExceeded> {
+        if is_reset(&overlay.definition) {
+            self.services.remove(overlay.name.as_str());
+        } else if let Some(service) = self.services.get_mut(overlay.name.as_str()) {
+            service.definition = merge("", &service.definition, &overlay.definition);
+            service.unknowns.extend(overlay.unknowns);
+            self.budget.spend(service.definition.node_count(), overlay.name.span())?;
+        } else {
+            self.services.insert(overlay.name.to_string(), overlay);
+        }
+        Ok(())
+    }
+
+    /// An included project has its own directory and `.env`.
+    fn include(
+        &mut self,
+        entry: &Yaml,
+        parent: &Scope,
+        loader: &mut Loader<'_>,
+    ) -> Result<(), LimitExceeded> {
+        let mut files = Vec::new();
+        for path in entry.shorthand_for("path").one_or_many().iter().filter_map(Yaml::text) {
+            match self.read(path, FileKind::Manifest, loader) {
+                Ok(file) => files.push(file),
+                Err(error) => {
+                    let title = format!("cannot check the services in this file: {error}");
+                    loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, path.span(), title));
+                }
+            }
+        }
+        let Some(first) = files.first() else { return Ok(()) };
+        let dir = entry["project_directory"].text().and_then(|dir| self.resolve_path(dir).ok());
+        let mut scope = parent.nested(dir.as_deref().unwrap_or(first.dir()), entry.span)?;
+        self.load_variables(&mut scope, entry["env_file"].one_or_many(), entry.span, loader)?;
+        files.iter().try_for_each(|file| self.add_file(file, &scope, loader))
+    }
+
+    /// The service, still without a name, on top of those that it extends.
+    fn resolve_extends(
+        &mut self,
+        written: &Yaml,
+        file: &InputFile,
+        scope: &Scope,
+        loader: &mut Loader<'_>,
+    ) -> Result<Service, LimitExceeded> {
+        let definition = normalize("", &self.interpolate(written, scope)?);
+        let extends = definition["extends"].clone();
+        let (variables, unknowns) = (scope.variables.clone(), scope.unknowns.clone());
+        let mut service = Service { definition, variables, unknowns, ..Service::default() };
+        let Some(name) = extends.shorthand_for("service").as_str() else { return Ok(service) };
+        let base_file = match extends["file"].text() {
+            Some(path) => self.read(path, FileKind::Manifest, loader),
+            None => Ok(file.clone()),
+        };
+        if let Ok(base_file) = &base_file {
+            let documents = self.parse(base_file, loader)?;
+            if let Some((_, base)) = documents.iter().flat_map(services).find(|(key, _)| key.as_str() == name)
+            {
+                self.dirs.entry(base_file.text.span().source).or_insert_with(|| base_file.dir().into());
+                let base =
+                    self.resolve_extends(base, base_file, &scope.nested(&scope.dir, extends.span)?, loader)?;
+                return Ok(Service { definition: merge("", &base.definition, &service.definition), ..base });
+            }
+        }
+        let error = base_file.err().unwrap_or(ReadError::NotFound);
+        let reason = format!("cannot read the service that it extends: {error}");
+        let unknowns = [UnknownScope::AnySetting, UnknownScope::Runtime];
+        service.unknowns.extend(unknowns.map(|scope| Unknown::new(scope, extends.span, &reason)));
+        Ok(service)
+    }
+}

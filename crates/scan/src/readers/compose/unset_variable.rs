@@ -1,0 +1,97 @@
+//! Detects a password on the command line whose variable nothing in the project provides.
+
+use cachewright_diagnostic::{Diagnostic, MappedText, Span, builtin};
+
+use super::dotenv::EXAMPLE_FILES;
+use super::project::{Project, Service};
+use crate::readers::variables::LimitExceeded;
+use crate::yaml::Yaml;
+use crate::{FileKind, Loader};
+
+/// Coolify generates the values of these variables.
+const GENERATED_PREFIX: &str = "SERVICE_";
+/// Files that set variables, or tell users to.
+const SETUP_FILES: [&str; 7] =
+    [".env", ".envrc", "README.md", "Makefile", "justfile", "install.sh", "setup.sh"];
+/// Reaches the root of the repository from a directory such as deploy/docker.
+const SEARCHED_DIRS: usize = 3;
+
+pub(super) fn check(
+    service: &Service,
+    project: &Project,
+    loader: &mut Loader<'_>,
+) -> Result<(), LimitExceeded> {
+    let Some((placeholder, is_quoted)) =
+        ["command", "entrypoint"].iter().find_map(|key| password(&service.definition[key]))
+    else {
+        return Ok(());
+    };
+    let span = placeholder.span();
+    let name = placeholder.trim_matches(['$', '{', '}']);
+    let is_plain = loader
+        .sources
+        .slice(span)
+        .strip_prefix('$')
+        .is_some_and(|rest| rest.trim_matches(['{', '}']) == name);
+    if !is_plain
+        || service.variables.values.contains_key(name)
+        || needs_launcher(service)
+        || is_provided(name, span, project, loader)?
+    {
+        return Ok(());
+    }
+    let effect = if is_quoted { "the server runs without a password" } else { "the server does not start" };
+    let title = format!("`{name}` has no value in this project: unless the shell sets it, {effect}");
+    let mut diagnostic = Diagnostic::new(builtin::UNSET_VARIABLE, span, title)
+        .help(format!("set it in `.env`, and write `${{{name}:?}}` so that Compose stops if it is missing"));
+    if !service.definition["env_file"].is_null()
+        || service.definition["environment"][name].text().is_some_and(|value| value.known().is_some())
+    {
+        diagnostic =
+            diagnostic.note("Compose does not take variables in `command` from `environment` or `env_file`");
+    }
+    loader.diagnostics.push(diagnostic);
+    Ok(())
+}
+
+/// The value of `--requirepass` if it is unknown, and whether it stays an argument when it is empty.
+fn password(command: &Yaml) -> Option<(MappedText, bool)> {
+    let items = command.one_or_many().iter().filter_map(Yaml::text);
+    let words = items.flat_map(|item| item.split_whitespace().map(move |word| (item, word)));
+    let (item, word) = words.skip_while(|(_, word)| *word != "--requirepass").nth(1)?;
+    let value = item.slice_ref(word.trim_matches(['"', '\'', '\\']));
+    let is_quoted = word.len() == item.len() || !word.starts_with('$');
+    value.known().is_none().then_some((value, is_quoted))
+}
+
+/// Whether Compose fails on the service unless something sets variables, as an installer does.
+fn needs_launcher(service: &Service) -> bool {
+    let volumes = service.definition["volumes"].items().iter().map(|volume| volume.shorthand_for("source"));
+    volumes.chain([&service.definition["image"]]).filter_map(Yaml::text).any(|text| text.known().is_none())
+}
+
+fn is_provided(
+    name: &str,
+    span: Span,
+    project: &Project,
+    loader: &Loader<'_>,
+) -> Result<bool, LimitExceeded> {
+    let text = &loader.sources.get(span.source).text;
+    project.budget.spend(text.len(), span)?;
+    let is_required = [":?", "?"].iter().any(|operator| text.contains(&format!("${{{name}{operator}")));
+    let dir = project.resolve_path(&MappedText::derived(".", span)).unwrap_or_default();
+    let read = |path: std::path::PathBuf| loader.files.read_as(&path, FileKind::Confidential).ok();
+    // A project that names a file that is not committed expects users to create it.
+    let expects_env_file = text
+        .split_whitespace()
+        .any(|word| word.trim_matches(['"', '\'', '[', ']', '.', '/']) == "env" && word.contains(".env"))
+        && read(dir.join(".env")).is_none();
+    let paths = dir
+        .ancestors()
+        .take(SEARCHED_DIRS)
+        .flat_map(|dir| EXAMPLE_FILES.iter().chain(&SETUP_FILES).map(|name| dir.join(name)));
+    Ok(name.starts_with(GENERATED_PREFIX)
+        || is_required
+        || expects_env_file
+        || paths.filter_map(read).any(|text| text.contains(name)))
+}

@@ -1,0 +1,99 @@
+//! Dockerfiles. Each stage becomes a container with the files, variables and command that its instructions leave.
+
+mod copy;
+mod heredoc;
+mod stage;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::runtime::Platform;
+use cachewright_model::{Unknown, UnknownScope};
+
+use self::stage::Builder;
+use super::variables::{Budget, LimitExceeded};
+use crate::format::mentions_server;
+use crate::loader::InputFile;
+use crate::process::Container;
+use crate::{ExistingServer, Loader};
+
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let mut servers = Vec::new();
+    for file in inputs {
+        let build = Build {
+            name: MappedText::derived(file.path.to_string_lossy(), file.text.span().shrink_to_start()),
+            dockerfile: file.text.clone(),
+            contexts: file.dir().ancestors().map(Path::to_owned).collect(),
+            ..Build::default()
+        };
+        match build.run(&Budget::default(), loader) {
+            Ok(mut container) => {
+                container.name = build.name.located_at(container.image.span());
+                container.runtime.platform = Platform::Image;
+                container.env.is_incomplete = true;
+                servers.extend(container.servers(loader));
+            }
+            Err(limit) => loader.diagnostics.push(limit.into()),
+        }
+    }
+    servers
+}
+
+/// The arguments of `docker build`.
+#[derive(Default)]
+pub(super) struct Build {
+    pub name: MappedText,
+    pub dockerfile: MappedText,
+    /// The directories that may be the build context, the most likely first.
+    pub contexts: Vec<PathBuf>,
+    pub args: BTreeMap<String, MappedText>,
+    /// In lower case.
+    pub target: Option<String>,
+}
+
+impl Build {
+    pub(super) fn run(&self, budget: &Budget, loader: &mut Loader<'_>) -> Result<Container, LimitExceeded> {
+        // The parser's offsets start after a byte order mark.
+        let text = self.dockerfile.slice_ref(self.dockerfile.trim_start_matches('\u{feff}'));
+        budget.spend(text.len(), self.name.span())?;
+        let (masked, heredocs) = heredoc::extract(&text);
+        let parsed = match parse_dockerfile::parse(&masked) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
+                return Ok(self.unparsed(text.slice_ref(line).span().shrink_to_start()));
+            }
+        };
+        // Most Dockerfiles build applications, and following their `RUN` and `COPY` would take most of our time.
+        let tracks_files = [&text, &self.name]
+            .into_iter()
+            .chain(self.args.values())
+            .any(|text| mentions_server(text.as_str()));
+        Builder::new(self, &text, heredocs, budget, tracks_files).run(&parsed, loader)
+    }
+
+    /// A template or newer syntax is not an error. Its base image still shows whether it is a server.
+    fn unparsed(&self, span: Span) -> Container {
+        let base = self
+            .dockerfile
+            .lines()
+            .rev()
+            .find_map(|line| line.strip_prefix("FROM ")?.split_whitespace().next());
+        Container {
+            image: base.map_or_else(
+                || MappedText::unknown(&self.name, span),
+                |base| self.dockerfile.slice_ref(base),
+            ),
+            is_built: true,
+            unknowns: vec![Unknown::new(UnknownScope::AnyLine, span, "cannot parse its Dockerfile")],
+            ..Container::default()
+        }
+    }
+}
+
+/// The arguments with which Docker runs a command in shell form.
+pub(super) fn shell_command(script: &MappedText) -> Vec<MappedText> {
+    let start = script.span().shrink_to_start();
+    vec![MappedText::derived("/bin/sh", start), MappedText::derived("-c", start), script.clone()]
+}

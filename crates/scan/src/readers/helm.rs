@@ -1,0 +1,318 @@
+//! The configuration blocks and flags in the values of the Bitnami and Valkey charts. A chart's templates add the rest,
+//! so these servers are only partly checked.
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
+use cachewright_model::runtime::Runtime;
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::Engine;
+use cachewright_servers::catalog::image::ImageReference;
+use cachewright_servers::text::code_lines;
+
+use super::kubernetes::{mark_placeholders, mark_variables};
+use crate::kind::is_server_config;
+use crate::loader::InputFile;
+use crate::process::shell::split_words;
+use crate::process::{Container, FileEntry};
+use crate::server::server_binary;
+use crate::yaml::Yaml;
+use crate::{ExistingServer, Loader};
+
+/// Blocks for every server of a chart.
+const COMMON_BLOCKS: [&str; 4] = ["commonConfiguration", "valkeyConfig", "configmap", "extraConfig"];
+/// Sections with their own block and `extraFlags`. The last two are those of the cluster charts.
+const ROLES: [&str; 7] = ["master", "primary", "replica", "slave", "sentinel", "redis", "valkey"];
+/// Keys that the values of a server's chart have, and the connection settings of an application do not.
+const CHART_KEYS: [&str; 11] = [
+    "architecture",
+    "dataStorage",
+    "fullnameOverride",
+    "image",
+    "imageName",
+    "imageTag",
+    "internal",
+    "persistence",
+    "replicaCount",
+    "resources",
+    "resourcesPreset",
+];
+/// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
+const NAME_SUFFIXES: [&str; 11] = [
+    "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
+    "values",
+];
+/// Aliases can repeat a chart any number of times.
+const MAX_CHARTS: usize = 50;
+const CONFIG_PATH: &str = "/chart/server.conf";
+
+/// The values of one chart or subchart.
+struct Chart<'a> {
+    name: MappedText,
+    engine: Engine,
+    values: &'a Yaml,
+}
+
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let mut servers = Vec::new();
+    for input in inputs {
+        let names = [input.path.file_stem(), input.dir().file_name()];
+        let engine = names.into_iter().flatten().find_map(|name| engine_named(&name.to_string_lossy()));
+        let documents = Yaml::parse_or_report(&input.text, &mut loader.diagnostics);
+        let charts = documents.iter().flat_map(|values| match top_level_chart(values, engine) {
+            Some(chart) => vec![chart],
+            None => subcharts(values),
+        });
+        servers.extend(read_charts(&charts.collect::<Vec<_>>(), loader));
+    }
+    servers
+}
+
+/// Reads the `spec` of a Flux `HelmRelease`, a k3s `HelmChart` or an Argo CD Application.
+pub(super) fn read_release(spec: &Yaml, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let sources = [spec, &spec["source"]].into_iter().chain(spec["sources"].items());
+    let releases: Vec<_> = sources.map(|source| (chart_name(source), inline_values(source))).collect();
+    let charts = releases.iter().flat_map(|(name, values)| {
+        // A release of a generic chart can have any name. Its containers are under `controllers`.
+        let named = name
+            .filter(|_| values["controllers"].is_null())
+            .and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
+        named.or_else(|| top_level_chart(values, None)).map_or_else(|| subcharts(values), |chart| vec![chart])
+    });
+    read_charts(&charts.collect::<Vec<_>>(), loader)
+}
+
+fn chart_name(source: &Yaml) -> Option<&MappedText> {
+    let chart = &source["chart"];
+    [chart, &chart["spec"]["chart"], &chart["name"], &source["chartRef"]["name"]]
+        .into_iter()
+        .find_map(Yaml::text)
+}
+
+fn inline_values(source: &Yaml) -> Yaml {
+    let fields = [
+        &source["values"],
+        &source["valuesContent"],
+        &source["helm"]["valuesObject"],
+        &source["helm"]["values"],
+    ];
+    let parse = |field: &Yaml| match field.text() {
+        Some(text) => Yaml::parse(text).ok()?.pop(),
+        None => (!field.is_null()).then(|| field.clone()),
+    };
+    fields.into_iter().find_map(parse).unwrap_or_default()
+}
+
+/// The engine in the name of a server's chart, image or workload, such as `bitnami/redis-cluster`.
+pub(super) fn engine_named(name: &str) -> Option<Engine> {
+    let word = name.rsplit(['-', '_', '/', '.']).find(|word| !NAME_SUFFIXES.contains(word))?;
+    Engine::ALL.into_iter().find(|engine| engine.name() == word)
+}
+
+fn top_level_chart(values: &Yaml, engine_of_path: Option<Engine>) -> Option<Chart<'_>> {
+    let by_image = image_name(values).and_then(engine_named);
+    let by_path = engine_of_path.filter(|engine| {
+        !is_disabled(&values[engine.name()]) && (has_chart_keys(values) || has_settings(values))
+    });
+    let by_block = [
+        (&values["valkeyConfig"], Engine::Valkey),
+        (&values["primary"]["configuration"], Engine::Valkey),
+        (
+            &values["commonConfiguration"],
+            if values["primary"].is_null() { Engine::Redis } else { Engine::Valkey },
+        ),
+        (&values["master"]["configuration"], Engine::Redis),
+        (&values["replica"]["configuration"], Engine::Redis),
+    ];
+    let is_config = |text: &MappedText| {
+        code_lines(text).any(|line| !line.contains("{{")) && is_server_config(&without_template_lines(text))
+    };
+    let by_block = by_block.into_iter().find(|(block, _)| block.text().is_some_and(is_config));
+    let engine = by_image.or(by_path).or(by_block.map(|(_, engine)| engine))?;
+    Some(Chart { name: MappedText::derived(engine.name(), values.span), engine, values })
+}
+
+fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
+    let mut charts = Vec::new();
+    // CI pipelines declare containers under `services`.
+    for (name, values) in values.entries().iter().filter(|(name, _)| name.as_str() != "services") {
+        let engine = engine_named(name).or_else(|| image_name(values).and_then(engine_named));
+        match engine {
+            _ if is_disabled(values) => {}
+            Some(engine) if has_chart_keys(values) || has_settings(values) => {
+                charts.push(Chart { name: name.clone(), engine, values });
+            }
+            _ => charts.extend(subcharts(values)),
+        }
+    }
+    charts
+}
+
+/// Charts take an image as one string, or in parts.
+fn image_name(values: &Yaml) -> Option<&str> {
+    let image = &values["image"];
+    [image, &image["repository"], &image["repo"], &image["name"], &values["repository"], &values["imageName"]]
+        .into_iter()
+        .find_map(Yaml::as_str)
+        .map(|image| ImageReference::parse(image).name)
+}
+
+fn is_disabled(values: &Yaml) -> bool {
+    values["enabled"].as_str() == Some("false")
+}
+
+fn sections(values: &Yaml) -> impl Iterator<Item = &Yaml> {
+    ROLES.iter().map(|role| &values[*role]).chain([values])
+}
+
+fn has_chart_keys(values: &Yaml) -> bool {
+    sections(values).any(|section| CHART_KEYS.iter().any(|key| !section[*key].is_null()))
+}
+
+fn has_settings(values: &Yaml) -> bool {
+    sections(values).any(has_own_settings) || !memcached_flags(values).is_empty()
+}
+
+fn has_own_settings(section: &Yaml) -> bool {
+    blocks(section).next().is_some() || !section["extraFlags"].items().is_empty()
+}
+
+fn blocks(section: &Yaml) -> impl Iterator<Item = &MappedText> {
+    let texts = COMMON_BLOCKS.iter().chain(&["configuration"]).filter_map(|key| section[*key].text());
+    // One word is the name of a ConfigMap, or a connection string.
+    texts.filter(|text| text.trim().contains(' '))
+}
+
+fn memcached_flags(values: &Yaml) -> &[Yaml] {
+    let is_server = |program: &str| program.ends_with("run.sh") || program.ends_with("memcached");
+    match values["args"].items() {
+        [program, flags @ ..] if program.as_str().is_some_and(is_server) => flags,
+        _ => &[],
+    }
+}
+
+/// The options in `command` and `args` of a generic chart's container, unless it runs something other than the server.
+fn container_flags(values: &Yaml) -> impl Iterator<Item = &Yaml> {
+    let mut words = ["command", "args"]
+        .into_iter()
+        .flat_map(|key| match &values[key] {
+            word if word.text().is_some() => std::slice::from_ref(word),
+            list => list.items(),
+        })
+        .peekable();
+    let is_option = |word: &Yaml| word.as_str().is_some_and(|word| word.starts_with("--"));
+    let runs_server = words
+        .peek()
+        .is_some_and(|first| is_option(first) || first.as_str().and_then(server_binary).is_some());
+    words.skip_while(move |word| !runs_server || !is_option(word))
+}
+
+fn read_charts(charts: &[Chart<'_>], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    if let Some(chart) = charts.get(MAX_CHARTS) {
+        let title =
+            format!("the values from here on are not checked: they exceed the limit of {MAX_CHARTS} charts");
+        loader.diagnostics.push(Diagnostic::new(builtin::PARTLY_CHECKED, chart.name.span(), title));
+    }
+    let containers = charts.iter().take(MAX_CHARTS).flat_map(Chart::containers);
+    containers.flat_map(|container| container.servers(loader)).collect()
+}
+
+impl Chart<'_> {
+    /// One for each role with its own settings, or else one for the chart.
+    fn containers(&self) -> Vec<Container> {
+        let mut roles: Vec<&str> = ROLES.into();
+        roles.retain(|role| has_own_settings(&self.values[*role]) && !is_disabled(&self.values[*role]));
+        let common = roles.iter().all(|role| *role == "sentinel").then_some(None);
+        common.into_iter().chain(roles.into_iter().map(Some)).map(|role| self.container(role)).collect()
+    }
+
+    fn container(&self, role: Option<&str>) -> Container {
+        let (name, engine, is_sentinel) = (&self.name, self.engine.name(), role == Some("sentinel"));
+        let common = Some(self.values).filter(|_| !is_sentinel);
+        let sections = common.into_iter().chain(role.map(|role| &self.values[role]));
+        let (program, flags): (_, Vec<&Yaml>) = if self.engine == Engine::Memcached {
+            (vec![name.with_text(engine)], memcached_flags(self.values).iter().collect())
+        } else {
+            let binary = format!("{engine}-{}", if is_sentinel { "sentinel" } else { "server" });
+            let flags = sections.clone().flat_map(|section| section["extraFlags"].items());
+            (
+                vec![name.with_text(binary), name.with_text(CONFIG_PATH)],
+                flags.chain(container_flags(self.values)).collect(),
+            )
+        };
+        // Charts differ in whether they quote a flag, so `--hz 20` counts as two arguments.
+        let flags = flags.into_iter().filter_map(Yaml::text).map(mark_variables).flat_map(|flag| {
+            split_words(&flag).filter(|_| flag.starts_with('-')).unwrap_or_else(|| vec![flag])
+        });
+        let unknown = Unknown::new(
+            UnknownScope::AnySetting,
+            name.span(),
+            "its Helm chart may add settings to these values",
+        )
+        .help("run `helm template CHART --values FILE | cachewright check -`");
+        let mut container = Container {
+            name: role
+                .map_or_else(|| name.clone(), |role| name.with_text(format!("{}/{role}", name.as_str()))),
+            image: self.image(),
+            entrypoint: Some(program.into_iter().chain(self.login_flags()).chain(flags).collect()),
+            runtime: Runtime::managed(),
+            unknowns: vec![unknown],
+            ..Container::default()
+        };
+        let config =
+            std::iter::once(name.with_text("")).chain(sections.flat_map(blocks).map(without_template_lines));
+        let unseen = FileEntry::Unknown("its Helm chart may provide it".to_owned());
+        container.files.insert(Path::new("/"), unseen, name.span());
+        container.files.insert(Path::new(CONFIG_PATH), FileEntry::File(config.collect()), name.span());
+        container
+    }
+
+    /// What `auth` adds in Bitnami's charts. They generate a password if there is none.
+    fn login_flags(&self) -> Vec<MappedText> {
+        let auth = &self.values["auth"];
+        let given = |key: &str| auth[key].text().filter(|text| !text.is_empty());
+        let is_enabled = auth["enabled"].is_true() || given("password").or(given("existingSecret")).is_some();
+        if !is_enabled || is_disabled(auth) || self.engine == Engine::Memcached || !auth["aclUsers"].is_null()
+        {
+            return Vec::new();
+        }
+        let variable = format!("{}_PASSWORD", self.engine.name().to_ascii_uppercase());
+        let password = given("password").filter(|_| given("existingSecret").is_none()).map(mark_placeholders);
+        vec![
+            MappedText::derived("--requirepass", auth.span),
+            password.unwrap_or_else(|| MappedText::unknown(&variable, auth.span)),
+        ]
+    }
+
+    fn image(&self) -> MappedText {
+        let in_section = &self.values[self.engine.name()];
+        let values = if image_name(self.values).is_none() && image_name(in_section).is_some() {
+            in_section
+        } else {
+            self.values
+        };
+        let image = &values["image"];
+        let tag = [&image["tag"], &values["tag"], &values["imageTag"]].into_iter().find_map(Yaml::text);
+        if let Some(whole) =
+            image.text().filter(|whole| tag.is_none() && ImageReference::parse(whole).image().is_some())
+        {
+            return whole.clone();
+        }
+        let engine = image_name(values)
+            .map_or(Some(self.engine), |name| engine_named(name).filter(|_| !name.contains("stack")));
+        match engine.zip(tag.filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
+            Some((engine, tag)) => {
+                [tag.with_text(format!("{}:", engine.name())), tag.clone()].into_iter().collect()
+            }
+            None => self.name.with_text(self.engine.name()),
+        }
+    }
+}
+
+/// Charts run their blocks through `tpl`.
+fn without_template_lines(block: &MappedText) -> MappedText {
+    let lines = block.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("{{"));
+    let mut text: MappedText = lines.map(|line| mark_placeholders(&block.slice_ref(line))).collect();
+    text.push_str("\n");
+    text
+}

@@ -1,0 +1,176 @@
+//! A container's variables, `$(NAME)` references to them, and placeholders that a deployment tool fills in.
+
+use std::sync::LazyLock;
+
+use cachewright_diagnostic::{MappedText, Provenance};
+use regex::bytes::Regex;
+
+use super::pod::Pod;
+use crate::process::Environment;
+use crate::yaml::Yaml;
+
+/// `${NAME}` of envsubst, Flux and `OpenShift`, and `{{ name }}` of template engines.
+static PLACEHOLDER: LazyLock<Regex> =
+    LazyLock::new(|| regex(r"\$\{(\w+)(?::?[-=][^{}\n]*)?\}|\$?\{\{[-. ]*([\w.]*)[^{}\n]*\}\}"));
+static REFERENCE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\$|\$\(([\w.-]+)\)"));
+static ANY_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\((\w+)\)|\$([A-Z_][A-Z0-9_]*)"));
+/// A shell variable without a default, as the value of an option.
+static OPTION_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r#"--[a-z-]+ +"?\$\{([A-Z0-9_]+)\}"#));
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(&format!("(?-u){pattern}")).expect("the pattern is valid")
+}
+
+impl Pod<'_> {
+    pub(super) fn environment(&self, container: &Yaml) -> Environment {
+        let mut env = Environment::default();
+        let span = self.workload.name.span();
+        let hostname = self.hostname().map(|name| MappedText::derived(name, span));
+        env.set("HOSTNAME", hostname.unwrap_or_else(|| MappedText::unknown("HOSTNAME", span)), None);
+        for source in container["envFrom"].items() {
+            self.import_variables(source, &mut env);
+        }
+        for variable in container["env"].items() {
+            let Some(name) = variable["name"].text() else { continue };
+            let value = match variable["value"].text() {
+                Some(value) => Some(self.expand(&mark_placeholders(value), &mut env)),
+                None if variable["value"].is_null() && variable["valueFrom"].is_null() => {
+                    Some(name.with_text(""))
+                }
+                None => self.value_from(&variable["valueFrom"], container),
+            };
+            let placeholder =
+                || self.manifests.placeholder(name, &variable["valueFrom"]["secretKeyRef"], self.workload);
+            env.set(name, value.unwrap_or_else(placeholder), Some(name.span()));
+        }
+        env
+    }
+
+    fn import_variables(&self, source: &Yaml, env: &mut Environment) {
+        let prefix = source["prefix"].as_str().unwrap_or_default();
+        for (kind, field) in [("ConfigMap", "configMapRef"), ("Secret", "secretRef")] {
+            let Some(reference) = source[field]["name"].text() else { continue };
+            let span = reference.span();
+            let Some(resource) = self.manifests.find(kind, reference, self.workload) else {
+                env.unread_source = Some(span);
+                continue;
+            };
+            for key in resource.data.keys().take_while(|_| self.manifests.budget.add_items(1)) {
+                let name = format!("{prefix}{key}");
+                let value = resource.value(key, span).unwrap_or_else(|| MappedText::unknown(&name, span));
+                self.manifests.budget.add_bytes(name.len() + value.len());
+                env.set(&name, value, None);
+            }
+        }
+    }
+
+    fn value_from(&self, source: &Yaml, container: &Yaml) -> Option<MappedText> {
+        let (kind, selector) = source.entries().first()?;
+        let value = match kind.as_str() {
+            "secretKeyRef" => self.manifests.selected_value("Secret", selector, self.workload)?,
+            "configMapKeyRef" => self.manifests.selected_value("ConfigMap", selector, self.workload)?,
+            "fieldRef" => kind.with_text(self.field(selector["fieldPath"].as_str()?)?),
+            "resourceFieldRef" => {
+                kind.with_text(super::runtime::resource_field(selector, container)?.to_string())
+            }
+            _ => return None,
+        };
+        self.manifests.budget.add_bytes(value.len()).then_some(value)
+    }
+
+    fn field(&self, path: &str) -> Option<String> {
+        match path {
+            "metadata.name" => self.name.clone(),
+            "metadata.namespace" => Some(self.workload.namespace_or_default().to_owned()),
+            _ => self.label(path.strip_prefix("metadata.labels['")?.strip_suffix("']")?),
+        }
+    }
+
+    /// `command` and `args`, with their references expanded.
+    pub(super) fn command_line(
+        &self,
+        container: &Yaml,
+        env: &mut Environment,
+    ) -> [Option<Vec<MappedText>>; 2] {
+        let mut is_script = false;
+        let mut argument = |item: &Yaml| {
+            let mut text = item.text().cloned().unwrap_or_else(|| MappedText::unknown("argument", item.span));
+            // Where the container has the variable, `${NAME}` is meant to be that one.
+            if is_script {
+                replace_matches(&text, &OPTION_VARIABLE, |name, written| {
+                    if !env.contains(name) {
+                        env.set(name, MappedText::unknown(name, written.span()), None);
+                    }
+                    None
+                });
+            } else {
+                text = replace_matches(&text, &PLACEHOLDER, |name, written| {
+                    (!env.contains(name)).then(|| MappedText::unknown(name, written.span()))
+                });
+            }
+            is_script |= matches!(text.rsplit('/').next(), Some("sh" | "bash" | "ash" | "dash"));
+            self.expand(&text, env)
+        };
+        ["command", "args"].map(|field| {
+            let items = container[field].items();
+            (!items.is_empty()).then(|| items.iter().map(&mut argument).collect())
+        })
+    }
+
+    /// As the kubelet does it: `$$` is `$`, and a reference to an unset variable stays as it is.
+    pub(super) fn expand(&self, text: &MappedText, env: &mut Environment) -> MappedText {
+        replace_matches(text, &REFERENCE, |name, written| {
+            if name.is_empty() {
+                return Some(written.slice(1..2));
+            }
+            // Even where some variables are unknown, `$(hostname)` is a command for the shell.
+            if !env.contains(name) && name.contains(char::is_lowercase) {
+                return None;
+            }
+            let service_link =
+                || name.contains("_SERVICE_").then(|| MappedText::unknown(name, written.span()));
+            let value = env.read(name).or_else(service_link)?;
+            let budget = &self.manifests.budget;
+            (budget.add_bytes(value.len()) && budget.add_items(value.parts().count())).then_some(value)
+        })
+    }
+}
+
+/// Makes the placeholders in a text unknown.
+pub(in crate::readers) fn mark_placeholders(text: &MappedText) -> MappedText {
+    replace_matches(text, &PLACEHOLDER, unknown_value)
+}
+
+/// Also makes `$(NAME)` and `$NAME` unknown, for a flag that a chart may pass to Kubernetes or to a shell.
+pub(in crate::readers) fn mark_variables(flag: &MappedText) -> MappedText {
+    mark_placeholders(&replace_matches(flag, &ANY_VARIABLE, unknown_value))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is an argument of `replace_matches`")]
+fn unknown_value(name: &str, written: &MappedText) -> Option<MappedText> {
+    let name = if written.has(Provenance::Confidential) { "SECRET" } else { name };
+    Some(MappedText::unknown(name, written.span()))
+}
+
+/// `replacement` gets the group that matched and the whole match, and returns `None` to keep it.
+fn replace_matches(
+    text: &MappedText,
+    pattern: &Regex,
+    mut replacement: impl FnMut(&str, &MappedText) -> Option<MappedText>,
+) -> MappedText {
+    let (mut replaced, mut position) = (MappedText::default(), 0);
+    for captures in pattern.captures_iter(text.as_bytes()) {
+        let range = captures.get_match().range();
+        let name = captures.iter().skip(1).flatten().next().map_or("", |group| &text[group.range()]);
+        if let Some(value) = replacement(name, &text.slice(range.clone())) {
+            replaced.push(&text.slice(position..range.start));
+            replaced.push(&value);
+            position = range.end;
+        }
+    }
+    if position == 0 {
+        return text.clone();
+    }
+    replaced.push(&text.slice(position..text.len()));
+    replaced
+}

@@ -1,0 +1,221 @@
+//! The resources of one directory, and the references between them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Provenance, Span};
+
+use super::budget::Budget;
+use super::kustomize::Kustomization;
+use super::mark_placeholders;
+use crate::Loader;
+use crate::format::mentions_server;
+use crate::loader::InputFile;
+use crate::process::FileEntry;
+use crate::yaml::Yaml;
+
+#[derive(Default)]
+pub(super) struct Resource {
+    pub kind: String,
+    pub name: MappedText,
+    /// `None` if it is chosen at installation.
+    pub namespace: Option<String>,
+    pub yaml: Yaml,
+    /// The keys of a `ConfigMap` or Secret.
+    pub data: BTreeMap<String, FileEntry>,
+    /// Whether the pod of a server mounts it.
+    pub is_used: Cell<bool>,
+}
+
+impl Resource {
+    pub(super) fn spec(&self) -> &Yaml {
+        &self.yaml["spec"]
+    }
+
+    pub(super) fn namespace_or_default(&self) -> &str {
+        self.namespace.as_deref().unwrap_or("default")
+    }
+
+    /// The content of a key. That of a Secret is located at `reference`, so that no diagnostic points into it.
+    pub(super) fn file(&self, key: &str, reference: Span) -> FileEntry {
+        match self.data.get(key) {
+            Some(FileEntry::File(text)) if self.kind == "Secret" => {
+                FileEntry::File(text.located_at(reference))
+            }
+            Some(entry) => entry.clone(),
+            None => {
+                FileEntry::Unknown(format!("the {} `{}` has no key `{key}`", self.kind, self.name.as_str()))
+            }
+        }
+    }
+
+    /// The content of a key, as the value of a variable.
+    pub(super) fn value(&self, key: &str, reference: Span) -> Option<MappedText> {
+        let FileEntry::File(text) = self.file(key, reference) else { return None };
+        Some(mark_placeholders(&text))
+    }
+
+    pub(super) fn is_in_file_of(&self, other: &Resource) -> bool {
+        self.name.span().source == other.name.span().source
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Manifests {
+    pub resources: Vec<Resource>,
+    /// Indexes of `resources`, by kind and name.
+    index: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
+    pub kustomization: Kustomization,
+    pub budget: Budget,
+    /// For each variable, a number for each namespace, Secret and key that fills it but could not be read.
+    unread_secrets: RefCell<BTreeMap<String, BTreeMap<[String; 3], usize>>>,
+}
+
+impl Manifests {
+    pub(super) fn parse(inputs: &[InputFile], loader: &mut Loader<'_>) -> Self {
+        let mut manifests =
+            Manifests { kustomization: Kustomization::load(inputs, loader), ..Self::default() };
+        for input in inputs {
+            let documents = if manifests.kustomization.owns(&input.path) {
+                Vec::new()
+            } else if inputs.len() == 1 || mentions_server(input.text.as_str()) {
+                parse_or_report(&input.text, loader)
+            } else {
+                // Mistakes in the manifests of other programs are not ours to report.
+                Yaml::parse(&without_crds(&input.text)).unwrap_or_default()
+            };
+            for document in &documents {
+                manifests.add_document(document, loader);
+            }
+        }
+        for map in manifests.kustomization.config_maps() {
+            manifests.add(map);
+        }
+        manifests
+    }
+
+    /// The placeholder for a variable. If different Secrets fill variables of this name, each gets its own.
+    pub(super) fn placeholder(&self, name: &MappedText, selector: &Yaml, from: &Resource) -> MappedText {
+        let mut unique = name.as_str().to_owned();
+        if let (Some(secret), Some(key)) = (selector["name"].as_str(), selector["key"].as_str()) {
+            let mut variables = self.unread_secrets.borrow_mut();
+            let numbers = variables.entry(unique.clone()).or_default();
+            let next = numbers.len() + 1;
+            let number =
+                *numbers.entry([from.namespace_or_default(), secret, key].map(str::to_owned)).or_insert(next);
+            if number > 1 {
+                unique = format!("{unique}_{number}");
+            }
+        }
+        MappedText::unknown(&unique, name.span())
+    }
+
+    fn add_document(&mut self, yaml: &Yaml, loader: &mut Loader<'_>) {
+        // A List, or an OpenShift Template.
+        for item in yaml["items"].items().iter().chain(yaml["objects"].items()) {
+            self.add_document(item, loader);
+        }
+        let (Some(kind), metadata) = (yaml["kind"].text(), &yaml["metadata"]) else { return };
+        let data = match kind.as_str() {
+            "ConfigMap" => config_map_data(yaml),
+            "Secret" => secret_data(yaml, loader),
+            _ => BTreeMap::new(),
+        };
+        let namespace = self.kustomization.namespace().or(metadata["namespace"].as_str());
+        self.add(Resource {
+            kind: kind.as_str().to_owned(),
+            name: metadata["name"].text().or(metadata["generateName"].text()).unwrap_or(kind).clone(),
+            namespace: namespace.map(str::to_owned),
+            yaml: yaml.clone(),
+            data,
+            is_used: Cell::new(false),
+        });
+    }
+
+    fn add(&mut self, resource: Resource) {
+        let by_name = self.index.entry(resource.kind.clone()).or_default();
+        by_name.entry(resource.name.as_str().to_owned()).or_default().push(self.resources.len());
+        self.resources.push(resource);
+    }
+
+    /// The resource that `from` refers to. Files may be alternatives with the same names, so its own comes first.
+    pub(super) fn find(&self, kind: &str, name: &str, from: &Resource) -> Option<&Resource> {
+        let indexes = self.index.get(kind)?.get(name).filter(|found| self.budget.add_bytes(found.len()))?;
+        let candidates = indexes.iter().map(|index| &self.resources[*index]);
+        candidates
+            .filter(|other| other.namespace.as_ref().zip(from.namespace.as_ref()).is_none_or(|(a, b)| a == b))
+            .max_by_key(|other| (other.is_in_file_of(from), other.namespace == from.namespace))
+    }
+
+    /// Every resource of a kind that `from` can refer to.
+    pub(super) fn all(&self, kind: &str, from: &Resource) -> Vec<&Resource> {
+        let names = self.index.get(kind).into_iter().flat_map(BTreeMap::keys);
+        names.filter_map(|name| self.find(kind, name, from)).collect()
+    }
+
+    /// The value that a `{name, key}` selector refers to.
+    pub(super) fn selected_value(&self, kind: &str, selector: &Yaml, from: &Resource) -> Option<MappedText> {
+        self.find(kind, selector["name"].as_str()?, from)?
+            .value(selector["key"].as_str()?, selector["key"].span)
+    }
+}
+
+/// Custom resource definitions are megabytes of schema in many install manifests, and never configure a server.
+fn without_crds(text: &MappedText) -> MappedText {
+    const KIND: &str = "\nkind: CustomResourceDefinition\n";
+    if !text.contains(KIND) {
+        return text.clone();
+    }
+    // A separator with a comment after it leaves several documents in one piece.
+    let is_crd =
+        |document: &str| document.contains(KIND) && !document.trim_end_matches("---\n").contains("\n---");
+    let documents = text.split_inclusive("\n---\n").filter(|document| !is_crd(document));
+    documents.map(|document| text.slice_ref(document)).collect()
+}
+
+/// Masks the line of a syntax error if it may be in a Secret.
+fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
+    let mut errors = Diagnostics::default();
+    let documents = Yaml::parse_or_report(&without_crds(text), &mut errors);
+    if let Some(error) = errors.iter().find_map(Diagnostic::span).filter(|_| text.contains("Secret")) {
+        let source = loader.sources.get(error.source);
+        let line = text.slice(source.line_range(source.line_column(error.start).line));
+        loader.sources.secret_spans.push(line.slice_ref(line.trim()).span());
+    }
+    loader.diagnostics.append(errors);
+    documents
+}
+
+fn config_map_data(map: &Yaml) -> BTreeMap<String, FileEntry> {
+    let plain = map["data"].entries().iter().map(|(key, value)| {
+        let text = value.text().cloned().unwrap_or_else(|| key.with_text(""));
+        // In a script, `${NAME}` is a shell variable.
+        let is_config = ["conf", "config", "acl"].iter().any(|suffix| key.ends_with(suffix));
+        (key, FileEntry::File(if is_config { mark_placeholders(&text) } else { text }))
+    });
+    let binary = map["binaryData"].entries().iter();
+    let binary = binary.map(|(key, _)| (key, FileEntry::Unknown("it is in `binaryData`".to_owned())));
+    plain.chain(binary).map(|(key, entry)| (key.as_str().to_owned(), entry)).collect()
+}
+
+fn secret_data(secret: &Yaml, loader: &mut Loader<'_>) -> BTreeMap<String, FileEntry> {
+    let decode =
+        |text: &str| String::from_utf8(BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok()?).ok();
+    let mut data = BTreeMap::new();
+    for field in ["data", "stringData"] {
+        for (key, value) in secret[field].entries() {
+            loader.sources.secret_spans.extend(value.text().map(|_| value.span));
+            let text = value
+                .as_str()
+                .and_then(|text| if field == "data" { decode(text) } else { Some(text.into()) });
+            // SOPS writes `ENC[…]`.
+            let entry = match text.filter(|text| !text.is_empty() && !text.starts_with("ENC[")) {
+                Some(text) => FileEntry::File(MappedText::new(text, key.span(), Provenance::Confidential)),
+                None => FileEntry::Unknown("its Secret is encrypted, or filled in later".to_owned()),
+            };
+            data.insert(key.as_str().to_owned(), entry);
+        }
+    }
+    data
+}

@@ -1,0 +1,76 @@
+//! Kubernetes manifests: workloads, the resources that they refer to, and the custom resources of operators. What a
+//! container does with its command and files is left to `process`.
+
+mod budget;
+mod environment;
+mod kustomize;
+mod manifests;
+mod network;
+mod operators;
+mod pod;
+mod runtime;
+#[cfg(test)]
+mod tests;
+mod volumes;
+
+use std::path::Path;
+
+use cachewright_diagnostic::{Diagnostic, MappedText, Syntax, builtin};
+use cachewright_model::runtime::Runtime;
+
+pub(super) use self::environment::{mark_placeholders, mark_variables};
+use self::manifests::{Manifests, Resource};
+use super::helm;
+use crate::format::mentions_server;
+use crate::loader::InputFile;
+use crate::process::{FileEntry, Process};
+use crate::{ConfigKind, ExistingServer, Loader};
+
+/// Reads the manifests of one directory.
+pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let manifests = Manifests::parse(inputs, loader);
+    let mut servers = Vec::new();
+    // Only the other resources show which ConfigMaps are in use.
+    let (config_maps, others): (Vec<_>, Vec<_>) =
+        manifests.resources.iter().partition(|resource| resource.kind == "ConfigMap");
+    for resource in others.into_iter().chain(config_maps) {
+        let mut found = match resource.kind.as_str() {
+            "ConfigMap" => unused_config(resource, &manifests, loader),
+            "HelmRelease" | "HelmChart" | "Application" => helm::read_release(resource.spec(), loader),
+            _ => pod::read_workload(resource, &manifests, loader)
+                .unwrap_or_else(|| operators::read(resource, &manifests, loader)),
+        };
+        for server in &mut found {
+            server.unknowns.extend(manifests.kustomization.unknowns_for(resource));
+        }
+        servers.append(&mut found);
+        if let Some(limit) = manifests.budget.exceeded_limit() {
+            let title =
+                format!("the manifests from here on are not checked: they exceed the limit of {limit}");
+            let diagnostic = Diagnostic::new(builtin::PARTLY_CHECKED, resource.name.span(), title);
+            loader.diagnostics.push(diagnostic.help("check fewer manifests at a time"));
+            break;
+        }
+    }
+    loader.diagnostics.extend(manifests.kustomization.unchecked_changes(&manifests.resources));
+    servers
+}
+
+/// The server configuration in a `ConfigMap` that no server here mounts.
+fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    let server = |(key, entry): (&String, &FileEntry)| {
+        let FileEntry::File(text) = entry else { return None };
+        let is_named = mentions_server(key) || key.contains("sentinel") || mentions_server(map.name.as_str());
+        let is_config = is_named && (key.ends_with("conf") || key.ends_with("config"));
+        let kind = ConfigKind::detect(Path::new(key), text).filter(|_| is_config)?;
+        let name = MappedText::derived(format!("{}/{key}", map.name.as_str()), map.name.span());
+        let mut server = ExistingServer::new(kind, &name);
+        let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        server.add_config(text, syntax, &Process::default(), loader);
+        server.runtime =
+            Some(Runtime::managed()).filter(|_| kind != ConfigKind::Acl && server.lines().next().is_some());
+        Some(server)
+    };
+    let servers = map.data.iter().filter(|_| !map.is_used.get()).filter_map(server);
+    servers.take_while(|server| manifests.budget.add_server(server)).collect()
+}

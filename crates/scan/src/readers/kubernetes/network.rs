@@ -1,0 +1,136 @@
+//! How a pod is reached: its DNS names, its Services and its ports on the node.
+
+use std::net::IpAddr;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort};
+
+use super::manifests::Resource;
+use super::pod::{Pod, expanded_size};
+use super::runtime::number;
+use crate::yaml::Yaml;
+
+impl<'a> Pod<'a> {
+    /// The Services that select this pod, those with the narrowest selector first.
+    pub(super) fn services(&self) -> Vec<&'a Resource> {
+        let mut services = self.manifests.all("Service", self.workload);
+        services.retain(|service| {
+            let selector = service.spec()["selector"].entries();
+            // A Service next to another version of this workload belongs to that one.
+            let nearest = || self.manifests.find(&self.workload.kind, &self.workload.name, service);
+            !selector.is_empty()
+                && selector.iter().all(|(key, value)| self.label(key).as_deref() == value.as_str())
+                && nearest()
+                    .is_none_or(|other| other.is_in_file_of(self.workload) || !other.is_in_file_of(service))
+        });
+        services.sort_by_key(|service| std::cmp::Reverse(service.spec()["selector"].entries().len()));
+        services
+    }
+
+    pub(super) fn addresses(&self, services: &[&Resource]) -> Vec<String> {
+        let subdomain = self.workload.spec()["serviceName"].as_str().or(self.spec["subdomain"].as_str());
+        let own = self.hostname().zip(subdomain).map(|(host, subdomain)| format!("{host}.{subdomain}"));
+        // The first address identifies the pod, so one without a DNS name of its own gets a stand-in.
+        let needs_stand_in = own.is_none() && (services.is_empty() || self.has_replicas());
+        let stand_in = needs_stand_in.then(|| format!("{}-{}", self.workload.name.as_str(), self.ordinal));
+        let names = own.as_deref().into_iter().chain(services.iter().map(|service| service.name.as_str()));
+        let ips = services.iter().filter_map(|service| number::<IpAddr>(&service.spec()["clusterIP"]));
+        stand_in
+            .into_iter()
+            .chain(names.flat_map(|name| dns_names(name, self.workload)))
+            .chain(ips.map(|ip| ip.to_string()))
+            .chain(self.hostname().map(str::to_owned))
+            .collect()
+    }
+
+    pub(super) fn network_mode(&self) -> Option<Spanned<NetworkMode>> {
+        let host = &self.spec["hostNetwork"];
+        if host.is_true() {
+            return Some(Spanned::new(NetworkMode::Host, host.span));
+        }
+        self.long_running_containers().nth(1).map(|other| Spanned::new(NetworkMode::Shared, other.span))
+    }
+
+    pub(super) fn published_ports(&self, container: &Yaml, services: &[&Resource]) -> Vec<PublishedPort> {
+        let mut ports: Vec<_> = container["ports"].items().iter().filter_map(host_port).collect();
+        let budget = &self.manifests.budget;
+        for service in services.iter().take_while(|service| budget.add_bytes(expanded_size(&service.yaml))) {
+            let entries = service.spec()["ports"].items().iter();
+            ports.extend(entries.filter_map(|port| service_port(port, service, container)));
+        }
+        ports
+    }
+}
+
+/// The long and short forms of a name in the namespace of `owner`.
+pub(super) fn dns_names(name: &str, owner: &Resource) -> [String; 4] {
+    let qualified = format!("{name}.{}", owner.namespace_or_default());
+    [format!("{qualified}.svc.cluster.local"), format!("{qualified}.svc"), qualified, name.to_owned()]
+}
+
+/// Resolves the number or name of a port.
+pub(super) fn container_port(port: &Yaml, container: &Yaml) -> Option<u16> {
+    let name = port.as_str()?;
+    let named = || container["ports"].items().iter().find(|declared| declared["name"].as_str() == Some(name));
+    number(port).or_else(|| number(&named()?["containerPort"]))
+}
+
+fn host_port(port: &Yaml) -> Option<PublishedPort> {
+    let scope = match port["hostIP"].as_str().unwrap_or("0.0.0.0").parse::<IpAddr>() {
+        Ok(ip) if ip.is_unspecified() => PortScope::AllInterfaces,
+        Ok(ip) if ip.is_loopback() => PortScope::Loopback,
+        Ok(_) => PortScope::Restricted,
+        Err(_) => PortScope::Unknown,
+    };
+    Some(PublishedPort {
+        target: number(&port["containerPort"])?,
+        published: Some(number(&port["hostPort"]).filter(|port| *port != 0)?),
+        is_udp: port["protocol"].as_str() == Some("UDP"),
+        scope,
+        span: port["hostPort"].span,
+    })
+}
+
+fn service_port(port: &Yaml, service: &Resource, container: &Yaml) -> Option<PublishedPort> {
+    let spec = service.spec();
+    let target = if port["targetPort"].is_null() { &port["port"] } else { &port["targetPort"] };
+    let scope = service_scope(&spec["type"], &service.yaml["metadata"]["annotations"], spec);
+    let entry = PublishedPort {
+        target: container_port(target, container)?,
+        published: number(&port[if scope == PortScope::AllInterfaces { "nodePort" } else { "port" }]),
+        is_udp: port["protocol"].as_str() == Some("UDP"),
+        scope,
+        span: if scope == PortScope::Cluster { target.span } else { spec["type"].span },
+    };
+    let is_public =
+        |ip: &&Yaml| number::<std::net::Ipv4Addr>(ip).is_some_and(|ip| !ip.is_private() && !ip.is_loopback());
+    let external = spec["externalIPs"].items().iter().find(is_public).filter(|_| scope == PortScope::Cluster);
+    Some(external.map_or(entry, |ip| PublishedPort {
+        scope: PortScope::AllInterfaces,
+        span: ip.span,
+        ..entry
+    }))
+}
+
+pub(super) fn service_scope(service_type: &Yaml, annotations: &Yaml, spec: &Yaml) -> PortScope {
+    let ranges = spec["loadBalancerSourceRanges"].items();
+    let is_restricted = annotations.entries().iter().any(|(key, value)| restricts_load_balancer(key, value))
+        || !ranges.is_empty() && !ranges.iter().filter_map(Yaml::as_str).any(|range| range.ends_with("/0"))
+        || number::<std::net::Ipv4Addr>(&spec["loadBalancerIP"]).is_some_and(|ip| ip.is_private());
+    match service_type.as_str() {
+        None | Some("" | "ClusterIP") => PortScope::Cluster,
+        Some("NodePort") => PortScope::AllInterfaces,
+        Some("LoadBalancer") if is_restricted => PortScope::Restricted,
+        Some("LoadBalancer") => PortScope::LoadBalancer,
+        Some(_) => PortScope::Unknown,
+    }
+}
+
+/// Each cloud has its own annotation, such as `…/azure-load-balancer-internal: "true"` or
+/// `…/load-balancer-type: Internal`.
+fn restricts_load_balancer(key: &str, value: &Yaml) -> bool {
+    let value = value.as_str().unwrap_or_default().to_ascii_lowercase();
+    matches!(value.as_str(), "internal" | "intranet" | "private")
+        || key.contains("internal") && key.contains("balancer") && value != "false"
+        || key.ends_with("source-ranges") && !value.contains("/0")
+}

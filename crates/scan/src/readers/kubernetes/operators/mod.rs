@@ -1,0 +1,59 @@
+//! The custom resources of operators. Each becomes the configuration file that its operator generates, from the
+//! templates in `schemas/operators.toml`.
+
+mod opstree;
+mod pod_set;
+mod spotahome;
+mod valkey;
+
+use cachewright_diagnostic::{Diagnostic, builtin};
+use cachewright_servers::catalog::Engine;
+
+use super::manifests::{Manifests, Resource};
+use super::pod::expanded_size;
+use crate::{ExistingServer, Loader};
+
+/// What follows the engine in a kind that declares servers, as opposed to `RedisUser` or `RedisBackup`.
+const SERVER_KIND_SUFFIXES: [&str; 9] =
+    ["", "cache", "cluster", "enterprisecluster", "failover", "instance", "node", "replication", "sentinel"];
+
+pub(super) fn read(
+    resource: &Resource,
+    manifests: &Manifests,
+    loader: &mut Loader<'_>,
+) -> Vec<ExistingServer> {
+    let group = resource.yaml["apiVersion"].as_str().and_then(|version| version.split('/').next());
+    let pod_sets = match (group.unwrap_or_default(), resource.kind.as_str()) {
+        (opstree::GROUP, "Redis") => opstree::standalone,
+        (opstree::GROUP, "RedisReplication") => opstree::replication,
+        (opstree::GROUP, "RedisCluster") => opstree::cluster,
+        (opstree::GROUP, "RedisSentinel") => opstree::sentinel,
+        ("databases.spotahome.com", "RedisFailover") => spotahome::failover,
+        ("valkey.io", "ValkeyCluster") => valkey::valkey_io,
+        ("hyperspike.io", "Valkey") => valkey::hyperspike,
+        _ => {
+            loader.diagnostics.extend(unsupported(resource));
+            return Vec::new();
+        }
+    };
+    // Tests of operators list resources with only a status.
+    let is_status = resource.spec().is_null() && !resource.yaml["status"].is_null();
+    if is_status || !manifests.budget.add_bytes(expanded_size(resource.spec())) {
+        return Vec::new();
+    }
+    pod_sets(resource, manifests).into_iter().flat_map(|pods| pods.servers(loader)).collect()
+}
+
+fn unsupported(resource: &Resource) -> Option<Diagnostic> {
+    let kind = resource.kind.to_ascii_lowercase();
+    let mut names = Engine::ALL.map(Engine::name).into_iter().chain(["dragonfly", "keydb"]);
+    let (_, suffix) = names.find_map(|name| kind.split_once(name))?;
+    let title = format!(
+        "`{}` is not checked: the operator for `kind: {}` is not supported",
+        resource.name.as_str(),
+        resource.kind
+    );
+    let diagnostic = Diagnostic::new(builtin::PARTLY_CHECKED, resource.yaml["kind"].span, title)
+        .help("if it creates pods, run `kubectl get statefulset,deployment,configmap,service -o yaml | cachewright check -`");
+    SERVER_KIND_SUFFIXES.contains(&suffix).then_some(diagnostic)
+}

@@ -1,0 +1,152 @@
+//! The resources of OT-CONTAINER-KIT/redis-operator.
+
+use std::path::Path;
+
+use cachewright_diagnostic::MappedText;
+use cachewright_model::runtime::PublishedPort;
+
+use super::pod_set::{PodSet, selected_password};
+use super::{Manifests, Resource};
+use crate::process::FileEntry;
+use crate::readers::kubernetes::network::service_scope;
+use crate::readers::kubernetes::runtime::number;
+use crate::readers::kubernetes::volumes::absent;
+use crate::yaml::Yaml;
+
+pub(super) const GROUP: &str = "redis.redis.opstreelabs.in";
+const ACL_PATH: &str = "/etc/redis/user.acl";
+
+pub(super) fn standalone<'a>(resource: &'a Resource, manifests: &'a Manifests) -> Vec<PodSet<'a>> {
+    vec![servers(&resource.name, resource.spec(), resource, manifests)]
+}
+
+pub(super) fn replication<'a>(resource: &'a Resource, manifests: &'a Manifests) -> Vec<PodSet<'a>> {
+    let spec = resource.spec();
+    let mut pods = servers(&resource.name, spec, resource, manifests);
+    pods.count = pods.read_count(&spec["clusterSize"], 1);
+    pods.is_replicated = true;
+
+    let mut sentinels = PodSet::new("opstree", &format!("{}-s", resource.name.as_str()), resource, manifests);
+    sentinels.count = sentinels.read_count(&spec["sentinel"]["size"], 0);
+    sentinels.container.image = sentinels.render("embedded-sentinel-image");
+    sentinels.set_runtime(&spec["sentinel"]["resources"], &Yaml::default());
+    sentinels.monitor(&pods);
+    sentinels.set("primary-password", password(spec));
+    sentinels.add("embedded-sentinel");
+    vec![pods, sentinels]
+}
+
+pub(super) fn cluster<'a>(resource: &'a Resource, manifests: &'a Manifests) -> Vec<PodSet<'a>> {
+    let spec = resource.spec();
+    let role = |(suffix, field): (&str, &str)| {
+        let mut pods =
+            servers(&format!("{}-{suffix}", resource.name.as_str()), &spec[field], resource, manifests);
+        let size = pods.read_count(&spec["clusterSize"], 3);
+        pods.count = pods.read_count(&spec[field]["replicas"], size);
+        pods.container.runtime.shards = number(&spec["redisLeader"]["replicas"]).or(Some(size));
+        pods.container.name = resource.name.clone();
+        pods
+    };
+    [("leader", "redisLeader"), ("follower", "redisFollower")].map(role).into()
+}
+
+pub(super) fn sentinel<'a>(resource: &'a Resource, manifests: &'a Manifests) -> Vec<PodSet<'a>> {
+    let (spec, config) = (resource.spec(), &resource.spec()["redisSentinelConfig"]);
+    let mut pods =
+        PodSet::new("opstree", &format!("{}-sentinel", resource.name.as_str()), resource, manifests);
+    pods.count = pods.read_count(&spec["clusterSize"], 3);
+    set_runtime(&mut pods, spec, 26379);
+    let replication = config["redisReplicationName"].as_str().unwrap_or(&resource.name);
+    pods.monitor(&PodSet::new("opstree", replication, resource, manifests));
+    pods.set("group", Some(pods.render("group")));
+    pods.set("port", Some(resource.name.with_text("26379")));
+    pods.set("password", password(spec));
+    let primary_password = selected_password(&config["redisReplicationPassword"]["secretKeyRef"]);
+    pods.set("primary-password", variable(spec, "MASTER_PASSWORD").or(primary_password));
+    pods.add("sentinel");
+    if !spec["TLS"].is_null() {
+        pods.add("tls");
+    }
+    include(&mut pods, &config["additionalSentinelConfig"], "redis-sentinel-additional.conf");
+    vec![pods]
+}
+
+/// `role` has the fields that the leaders and followers of a cluster set separately.
+fn servers<'a>(name: &str, role: &Yaml, resource: &'a Resource, manifests: &'a Manifests) -> PodSet<'a> {
+    let (spec, is_cluster) = (resource.spec(), resource.kind == "RedisCluster");
+    let mut pods = PodSet::new("opstree", name, resource, manifests);
+    set_runtime(&mut pods, role, number(&spec["port"]).unwrap_or(6379));
+    pods.set("password", password(spec));
+    pods.set("maxmemory", maxmemory(&pods));
+    pods.set("acl-file", Some(MappedText::derived(ACL_PATH, spec["acl"].span)));
+    let has_tls = !spec["TLS"].is_null();
+    for (template, applies) in [
+        ("server", true),
+        ("cluster", is_cluster),
+        ("persistence", !spec["storage"].is_null() && (!is_cluster || spec["persistenceEnabled"].is_true())),
+        ("tls", has_tls),
+        ("cluster-tls", has_tls && is_cluster),
+        ("acl", !spec["acl"].is_null()),
+    ] {
+        if applies {
+            pods.add(template);
+        }
+    }
+    let on_claim = || FileEntry::Unknown("it is on a volume claim".to_owned());
+    let users = spec["acl"]["secret"]["secretName"]
+        .text()
+        .map_or_else(on_claim, |name| file(&pods, "Secret", name, "user.acl"));
+    pods.container.files.insert(Path::new(ACL_PATH), users, spec["acl"].span);
+    include(&mut pods, &role["redisConfig"]["additionalRedisConfig"], "redis-additional.conf");
+    pods.add_config_set(&spec["redisConfig"]["dynamicConfig"]);
+    pods
+}
+
+fn set_runtime(pods: &mut PodSet<'_>, role: &Yaml, port: u16) {
+    let spec = pods.resource.spec();
+    let (common, service) = (&spec["kubernetesConfig"], &spec["kubernetesConfig"]["service"]);
+    let owner = if role["resources"].is_null() { common } else { role };
+    pods.set_runtime(&owner["resources"], &spec["hostNetwork"]);
+    pods.container.runtime.ports.extend(service["serviceType"].text().map(|written| PublishedPort {
+        target: port,
+        published: None,
+        is_udp: false,
+        scope: service_scope(&service["serviceType"], &service["annotations"], service),
+        span: written.span(),
+    }));
+}
+
+fn password(spec: &Yaml) -> Option<MappedText> {
+    variable(spec, "REDIS_PASSWORD").or_else(|| selected_password(&spec["kubernetesConfig"]["redisSecret"]))
+}
+
+/// A password that `env` passes to the image directly.
+fn variable(spec: &Yaml, name: &str) -> Option<MappedText> {
+    let entry = spec["env"].items().iter().find(|entry| entry["name"].as_str() == Some(name))?;
+    selected_password(&entry["valueFrom"]["secretKeyRef"])
+        .or_else(|| Some(MappedText::unknown(name, entry.span)))
+}
+
+fn maxmemory(pods: &PodSet<'_>) -> Option<MappedText> {
+    let field = &pods.resource.spec()["redisConfig"]["maxMemoryPercentOfLimit"];
+    let bytes = pods.container.runtime.memory_limit?.value.checked_mul(number(field)?)? / 100;
+    Some(MappedText::derived(bytes.to_string(), field.span))
+}
+
+fn include(pods: &mut PodSet<'_>, config_map: &Yaml, key: &str) {
+    let Some(name) = config_map.text() else { return };
+    match file(pods, "ConfigMap", name, key) {
+        FileEntry::File(text) => pods.add_lines(&text),
+        entry => {
+            let path = format!("/etc/redis/external.conf.d/{key}");
+            pods.container.files.insert(Path::new(&path), entry, name.span());
+            pods.add_lines(&name.with_text(format!("include {path}")));
+        }
+    }
+}
+
+fn file(pods: &PodSet<'_>, kind: &str, name: &MappedText, key: &str) -> FileEntry {
+    let Some(source) = pods.manifests.find(kind, name, pods.resource) else { return absent(kind, name) };
+    source.is_used.set(true);
+    source.file(key, name.span())
+}

@@ -1,0 +1,210 @@
+//! The pods that an operator creates for one role, and the configuration file that they share.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use cachewright_diagnostic::{MappedText, Spanned, Syntax};
+use cachewright_model::runtime::{NetworkMode, Runtime};
+use cachewright_model::{Unknown, UnknownScope};
+
+use crate::process::{Container, FileEntry, Process};
+use crate::readers::kubernetes::manifests::{Manifests, Resource};
+use crate::readers::kubernetes::{mark_placeholders, network, runtime};
+use crate::yaml::Yaml;
+use crate::{ExistingServer, Loader};
+
+/// By operator and name.
+static TEMPLATES: LazyLock<BTreeMap<String, BTreeMap<String, String>>> = LazyLock::new(|| {
+    toml::from_str(include_str!("../../../../../../schemas/operators.toml")).expect("tests read this file")
+});
+
+const CONFIG_PATH: &str = "/operator/server.conf";
+
+pub(super) struct PodSet<'a> {
+    pub resource: &'a Resource,
+    pub manifests: &'a Manifests,
+    operator: &'static str,
+    variables: BTreeMap<&'static str, MappedText>,
+    pub binary: &'static str,
+    pub container: Container,
+    /// What the names of the pods start with.
+    workload: String,
+    /// The headless Service that gives the pods their names.
+    pub service: String,
+    pub count: u32,
+    pub config: MappedText,
+    /// Whether the other pods replicate from the first.
+    pub is_replicated: bool,
+}
+
+impl<'a> PodSet<'a> {
+    /// One pod of `redis-server` without any configuration.
+    pub(super) fn new(
+        operator: &'static str,
+        name: &str,
+        resource: &'a Resource,
+        manifests: &'a Manifests,
+    ) -> Self {
+        let mut pods = PodSet {
+            resource,
+            manifests,
+            operator,
+            variables: BTreeMap::new(),
+            binary: "redis-server",
+            container: Container { name: resource.name.with_text(name), ..Container::default() },
+            workload: name.to_owned(),
+            service: format!("{name}-headless"),
+            count: 1,
+            config: MappedText::default(),
+            is_replicated: false,
+        };
+        pods.container.image = pods.render("image");
+        pods
+    }
+
+    pub(super) fn set_runtime(&mut self, resources: &Yaml, host_network: &Yaml) {
+        let network = host_network.is_true().then_some(Spanned::new(NetworkMode::Host, host_network.span));
+        self.container.runtime = Runtime { is_managed: true, network, ..runtime::with_limits(resources) };
+    }
+
+    /// A number of pods, shards or replicas.
+    pub(super) fn read_count(&mut self, field: &Yaml, default: u32) -> u32 {
+        let count = runtime::number(field);
+        if count.is_none() {
+            self.unknown_if_set(field, "the number of its pods is unknown");
+        }
+        count.unwrap_or(default)
+    }
+
+    pub(super) fn unknown_if_set(&mut self, field: &Yaml, reason: &str) {
+        if !field.is_null() {
+            self.container.unknowns.push(Unknown::new(UnknownScope::AnySetting, field.span, reason));
+        }
+    }
+
+    /// Sets `{$name}` for the templates.
+    pub(super) fn set(&mut self, name: &'static str, value: Option<MappedText>) {
+        match value {
+            Some(value) => self.variables.insert(name, value),
+            None => self.variables.remove(name),
+        };
+    }
+
+    /// Makes these pods the sentinels of `servers`.
+    pub(super) fn monitor(&mut self, servers: &PodSet<'_>) {
+        self.binary = "redis-sentinel";
+        self.set("primary", Some(servers.first_pod()));
+        self.set("majority", Some(self.resource.name.with_text((self.count / 2 + 1).to_string())));
+    }
+
+    /// Appends a template to the configuration.
+    pub(super) fn add(&mut self, template: &str) {
+        self.add_lines(&self.render(template));
+    }
+
+    pub(super) fn add_lines(&mut self, lines: &MappedText) {
+        self.config.push(lines);
+        self.config.push_str("\n");
+    }
+
+    /// Appends `NAME VALUE` entries that the operator applies with `CONFIG SET`.
+    pub(super) fn add_config_set(&mut self, entries: &Yaml) {
+        for entry in entries.items().iter().filter_map(Yaml::text).map(mark_placeholders) {
+            let words: Vec<&str> = entry.split_whitespace().collect();
+            // In a file, `save` adds to earlier lines, and before 7.0 each group of values needs its own line.
+            let group_size = match words.first() {
+                Some(&"save") => {
+                    self.add_lines(&entry.with_text("save \"\""));
+                    2
+                }
+                Some(&"client-output-buffer-limit") => 4,
+                Some(_) if words.len() == 1 && entry.ends_with(' ') => {
+                    self.add_lines(&entry.with_text(format!("{}\"\"", entry.as_str())));
+                    continue;
+                }
+                _ => {
+                    self.add_lines(&entry);
+                    continue;
+                }
+            };
+            for group in words[1..].chunks(group_size) {
+                self.add_lines(&entry.with_text(format!("{} {}", words[0], group.join(" "))));
+            }
+        }
+    }
+
+    pub(super) fn render(&self, template: &str) -> MappedText {
+        let lines = TEMPLATES[self.operator][template].split_inclusive('\n');
+        lines.filter_map(|line| self.render_line(line)).collect()
+    }
+
+    fn render_line(&self, line: &str) -> Option<MappedText> {
+        let parts: Vec<&str> = line.split(['{', '}']).collect();
+        let values =
+            parts.iter().skip(1).step_by(2).map(|choices| choices.split('|').find_map(|x| self.lookup(x)));
+        let values: Vec<MappedText> = values.collect::<Option<_>>()?;
+        // The line is located at its last value, which is what the user can change.
+        let span = values.last().unwrap_or(&self.resource.name).span();
+        let literals = parts.iter().step_by(2).map(|literal| MappedText::derived(*literal, span));
+        let mut values = values.into_iter();
+        Some(literals.flat_map(|literal| [Some(literal), values.next()]).flatten().collect())
+    }
+
+    fn lookup(&self, placeholder: &str) -> Option<MappedText> {
+        match placeholder.split_at_checked(1) {
+            Some(("$", name)) => self.variables.get(name).cloned(),
+            Some((".", path)) => {
+                let field = path.split('.').fold(self.resource.spec(), |yaml, key| &yaml[key]);
+                field.text().filter(|text| !text.is_empty()).map(mark_placeholders)
+            }
+            _ => Some(self.resource.name.with_text(placeholder)),
+        }
+    }
+
+    fn addresses(&self, ordinal: u32) -> [String; 4] {
+        network::dns_names(&format!("{}-{ordinal}.{}", self.workload, self.service), self.resource)
+    }
+
+    fn first_pod(&self) -> MappedText {
+        self.resource.name.with_text(&self.addresses(0)[0])
+    }
+
+    pub(super) fn servers(mut self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+        let name = &self.resource.name;
+        self.set("primary", Some(self.first_pod()));
+        self.container.entrypoint = Some(vec![name.with_text(self.binary), name.with_text(CONFIG_PATH)]);
+        self.container.files.insert(
+            Path::new(CONFIG_PATH),
+            FileEntry::File(self.config.clone()),
+            name.span(),
+        );
+        self.container.runtime.settings_field = TEMPLATES[self.operator]
+            .get("settings-field")
+            .filter(|_| !self.binary.ends_with("sentinel"))
+            .map(String::as_str);
+        self.container.runtime.operator_users_note =
+            TEMPLATES[self.operator].get("users-note").map(String::as_str);
+        self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
+        let pod = |ordinal| {
+            let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
+            let mut server = container.servers(loader).pop()?;
+            if self.is_replicated && ordinal > 0 {
+                server.add_config(&self.render("replica"), Syntax::RedisConf, &Process::default(), loader);
+            }
+            self.manifests.budget.add_server(&server).then_some(server)
+        };
+        (0..self.count).map_while(pod).collect()
+    }
+}
+
+/// A placeholder for the password in a Secret. It is named after the Secret, so that equal references compare equal.
+pub(super) fn secret_reference(secret: &Yaml, key: Option<&str>) -> Option<MappedText> {
+    let name = format!("{}_{}", secret.as_str().filter(|name| !name.is_empty())?, key.unwrap_or("password"));
+    Some(MappedText::unknown(&name.to_ascii_uppercase(), secret.span))
+}
+
+/// The same for a `{name, key}` selector.
+pub(super) fn selected_password(selector: &Yaml) -> Option<MappedText> {
+    secret_reference(&selector["name"], selector["key"].as_str())
+}

@@ -1,0 +1,191 @@
+//! Expands a workload into its pods, and each pod into its containers.
+
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{MappedText, Spanned};
+use cachewright_model::runtime::Workload;
+use cachewright_model::{Unknown, UnknownScope};
+
+use super::manifests::{Manifests, Resource};
+use super::volumes::Volumes;
+use super::{mark_placeholders, runtime};
+use crate::format::mentions_server;
+use crate::process::Container;
+use crate::yaml::Yaml;
+use crate::{ConfigKind, ExistingServer, Loader};
+
+pub(super) struct Pod<'a> {
+    pub manifests: &'a Manifests,
+    pub workload: &'a Resource,
+    pub kind: Workload,
+    pub spec: &'a Yaml,
+    labels: &'a Yaml,
+    /// `None` if it is generated.
+    pub name: Option<String>,
+    pub ordinal: u32,
+}
+
+/// Returns `None` if the resource is not a workload.
+pub(super) fn read_workload(
+    workload: &Resource,
+    manifests: &Manifests,
+    loader: &mut Loader<'_>,
+) -> Option<Vec<ExistingServer>> {
+    let kind = match workload.kind.as_str() {
+        "DeploymentConfig" | "Rollout" => Workload::Deployment,
+        kind => kind.parse().ok()?,
+    };
+    let spec = workload.spec();
+    let replicas: Option<u32> = runtime::number(&spec["replicas"]);
+    let first: u32 = runtime::number(&spec["ordinals"]["start"]).unwrap_or(0);
+    let mut servers = Vec::new();
+    // A workload that is scaled to zero is checked for when it runs.
+    for ordinal in first..first.saturating_add(replicas.unwrap_or(1).max(1)) {
+        let found = Pod::new(workload, kind, ordinal, manifests).servers(loader);
+        if found.is_empty() {
+            break;
+        }
+        servers.extend(found);
+    }
+    if kind == Workload::DaemonSet || replicas.is_none() && !spec["replicas"].is_null() {
+        for sentinel in servers.iter_mut().filter(|server| server.kind == ConfigKind::Sentinel) {
+            let scope = UnknownScope::Setting("sentinel monitor".to_owned());
+            sentinel.unknowns.push(Unknown::new(
+                scope,
+                workload.name.span(),
+                "the number of its pods is unknown",
+            ));
+        }
+    }
+    Some(servers)
+}
+
+impl<'a> Pod<'a> {
+    fn new(workload: &'a Resource, kind: Workload, ordinal: u32, manifests: &'a Manifests) -> Self {
+        let (spec, name) = (workload.spec(), workload.name.as_str());
+        let (template, name) = match kind {
+            Workload::Pod => (&workload.yaml, Some(name.to_owned())),
+            Workload::StatefulSet => (&spec["template"], Some(format!("{name}-{ordinal}"))),
+            Workload::CronJob => (&spec["jobTemplate"]["spec"]["template"], None),
+            _ => (&spec["template"], None),
+        };
+        let labels = &template["metadata"]["labels"];
+        Pod { manifests, workload, kind, spec: &template["spec"], labels, name, ordinal }
+    }
+
+    pub(super) fn hostname(&self) -> Option<&str> {
+        self.spec["hostname"].as_str().filter(|_| self.kind != Workload::StatefulSet).or(self.name.as_deref())
+    }
+
+    pub(super) fn label(&self, key: &str) -> Option<String> {
+        match (self.kind, key) {
+            (Workload::StatefulSet, "statefulset.kubernetes.io/pod-name") => self.name.clone(),
+            (Workload::StatefulSet, "apps.kubernetes.io/pod-index") => Some(self.ordinal.to_string()),
+            _ => self.labels[key].as_str().map(str::to_owned),
+        }
+    }
+
+    /// The containers that run side by side.
+    pub(super) fn long_running_containers(&self) -> impl Iterator<Item = &'a Yaml> + use<'a> {
+        let sidecars = self.spec["initContainers"].items().iter().filter(|container| is_sidecar(container));
+        sidecars.chain(self.spec["containers"].items())
+    }
+
+    fn servers(&self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+        let budget = &self.manifests.budget;
+        budget.add_bytes(expanded_size(self.spec));
+        let (mut volumes, services) = (Volumes::new(self), self.services());
+        for yaml in self.spec["initContainers"].items().iter().filter(|container| !is_sidecar(container)) {
+            if let Some(mut container) = self.container(yaml, &volumes) {
+                if container.entrypoint.is_none() && container.command.is_none() {
+                    container.entrypoint = Some(vec![MappedText::unknown("ENTRYPOINT", yaml["image"].span)]);
+                }
+                volumes.run_init_container(yaml, &container, loader);
+            }
+        }
+        let mut servers = Vec::new();
+        for yaml in self.long_running_containers() {
+            let Some(mut container) = self.container(yaml, &volumes) else { continue };
+            container.is_likely_client = is_likely_client(yaml, !servers.is_empty());
+            container.addresses = self.addresses(&services);
+            container.runtime.ports = self.published_ports(yaml, &services);
+            let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
+            container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);
+            container.runtime.secret_references = secret_references(yaml);
+            servers
+                .extend(container.servers(loader).into_iter().take_while(|server| budget.add_server(server)));
+        }
+        if !servers.is_empty() {
+            volumes.mark_used();
+        }
+        servers
+    }
+
+    /// Returns `None` for a container without an image, which can only be a patch.
+    fn container(&self, yaml: &Yaml, volumes: &Volumes<'_>) -> Option<Container> {
+        let image = yaml["image"].text().filter(|_| !self.manifests.budget.is_exceeded())?;
+        let mut env = self.environment(yaml);
+        let [entrypoint, command] = self.command_line(yaml, &mut env);
+        let mut container = Container {
+            name: self.container_name(yaml),
+            image: mark_placeholders(&self.manifests.kustomization.override_image(image)),
+            entrypoint,
+            command,
+            env,
+            working_dir: yaml["workingDir"].as_str().map(PathBuf::from),
+            runtime: self.runtime(yaml),
+            ..Container::default()
+        };
+        self.add_probes(yaml, &mut container);
+        volumes.mount(yaml, &mut container);
+        Some(container)
+    }
+
+    /// The first container goes by the name of its workload.
+    fn container_name(&self, yaml: &Yaml) -> MappedText {
+        let is_first = self.spec["containers"].items().first().is_some_and(|first| std::ptr::eq(first, yaml));
+        let workload = &self.workload.name;
+        match yaml["name"].text() {
+            Some(name) if is_first => name.with_text(workload.as_str()),
+            Some(name) => name.with_text(format!("{}/{}", workload.as_str(), name.as_str())),
+            None => workload.clone(),
+        }
+    }
+
+    pub(super) fn has_replicas(&self) -> bool {
+        self.replicas().is_some_and(|replicas| replicas.value > 1)
+    }
+
+    pub(super) fn replicas(&self) -> Option<Spanned<u32>> {
+        let replicas = &self.workload.spec()["replicas"];
+        Some(Spanned::new(runtime::number(replicas)?, replicas.span))
+    }
+}
+
+fn is_sidecar(init_container: &Yaml) -> bool {
+    init_container["restartPolicy"].as_str() == Some("Always")
+}
+
+fn is_likely_client(container: &Yaml, follows_server: bool) -> bool {
+    const WEB_PORTS: [u16; 5] = [80, 443, 3000, 8000, 8080];
+    let is_web =
+        |port: &Yaml| runtime::number(&port["containerPort"]).is_some_and(|port| WEB_PORTS.contains(&port));
+    let name = container["name"].as_str().unwrap_or_default();
+    match container["ports"].items() {
+        [] if !container["readinessProbe"]["httpGet"].is_null() => true,
+        [] => follows_server && !name.contains("sentinel") && !mentions_server(name),
+        ports => ports.iter().all(is_web),
+    }
+}
+
+fn secret_references(container: &Yaml) -> Vec<MappedText> {
+    let keys = container["env"].items().iter().map(|variable| &variable["valueFrom"]["secretKeyRef"]);
+    let references = keys.chain(container["envFrom"].items().iter().map(|source| &source["secretRef"]));
+    references.flat_map(|secret| [&secret["name"], &secret["key"]]).filter_map(Yaml::text).cloned().collect()
+}
+
+/// In bytes, with aliases expanded.
+pub(super) fn expanded_size(yaml: &Yaml) -> usize {
+    let children = yaml.items().iter().chain(yaml.entries().iter().map(|(_, value)| value));
+    size_of::<Yaml>() + yaml.as_str().map_or(0, str::len) + children.map(expanded_size).sum::<usize>()
+}

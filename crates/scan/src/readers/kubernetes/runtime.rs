@@ -1,0 +1,105 @@
+//! A container's limits, security context and probes.
+
+use std::str::FromStr;
+
+use cachewright_diagnostic::Spanned;
+use cachewright_model::runtime::{Platform, Probe, ProbeAction, ProbeKind, Runtime};
+
+use super::network::container_port;
+use super::pod::Pod;
+use crate::process::{Container, Environment, ExecProbe};
+use crate::readers::scale_decimal;
+use crate::yaml::Yaml;
+
+const PROBES: [(&str, ProbeKind); 3] = [
+    ("livenessProbe", ProbeKind::Liveness),
+    ("readinessProbe", ProbeKind::Readiness),
+    ("startupProbe", ProbeKind::Startup),
+];
+
+impl Pod<'_> {
+    pub(super) fn runtime(&self, container: &Yaml) -> Runtime {
+        let read_only = &container["securityContext"]["readOnlyRootFilesystem"];
+        Runtime {
+            workload: Some(Spanned::new(self.kind, self.workload.yaml["kind"].span)),
+            replicas: self.replicas(),
+            network: self.network_mode(),
+            read_only_root: read_only.is_true().then_some(read_only.span),
+            ..with_limits(&container["resources"])
+        }
+    }
+
+    pub(super) fn add_probes(&self, yaml: &Yaml, container: &mut Container) {
+        for (field, kind) in PROBES {
+            for (handler, options) in yaml[field].entries() {
+                let port = container_port(&options["port"], yaml).filter(|_| options["host"].is_null());
+                let action = match (handler.as_str(), port) {
+                    ("tcpSocket", Some(port)) => ProbeAction::Tcp { port },
+                    ("httpGet", Some(port)) => ProbeAction::Http { port },
+                    _ => continue,
+                };
+                container.runtime.probes.push(Probe { kind, action, span: options["port"].span });
+            }
+            let command = &yaml[field]["exec"]["command"];
+            if !command.items().is_empty() {
+                // The kubelet only expands literal values here: `ExpandContainerCommandOnlyStatic` in pkg/kubelet/container.
+                let mut env = Environment::default();
+                for variable in yaml["env"].items() {
+                    if let Some(name) = variable["name"].text() {
+                        env.set(
+                            name,
+                            variable["value"]
+                                .text()
+                                .map_or_else(|| name.with_text(""), super::mark_placeholders),
+                            None,
+                        );
+                    }
+                }
+                let args =
+                    command.items().iter().filter_map(Yaml::text).map(|arg| self.expand(arg, &mut env));
+                container.exec_probes.push(ExecProbe { kind, args: args.collect(), span: command.span });
+            }
+        }
+    }
+}
+
+/// A runtime with the memory limit of a `resources` field. Zero means no limit.
+pub(super) fn with_limits(resources: &Yaml) -> Runtime {
+    let limit = &resources["limits"]["memory"];
+    let millibytes = limit.as_str().and_then(milli_units).filter(|value| *value > 0);
+    Runtime {
+        platform: Platform::Kubernetes,
+        memory_limit: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
+        ..Runtime::default()
+    }
+}
+
+/// The value of a `resourceFieldRef` to the container's own resources.
+pub(super) fn resource_field(selector: &Yaml, container: &Yaml) -> Option<u64> {
+    let is_own =
+        selector["containerName"].as_str().is_none_or(|name| container["name"].as_str() == Some(name));
+    let (group, name) = selector["resource"].as_str().filter(|_| is_own)?.split_once('.')?;
+    let divisor = selector["divisor"].as_str().and_then(milli_units).filter(|divisor| *divisor > 0);
+    Some(milli_units(container["resources"][group][name].as_str()?)?.div_ceil(divisor.unwrap_or(1000)))
+}
+
+pub(super) fn number<T: FromStr>(yaml: &Yaml) -> Option<T> {
+    yaml.as_str()?.parse().ok()
+}
+
+/// Parses a quantity such as `1.5Gi`, `100m` or `12e6` into thousandths.
+pub(super) fn milli_units(quantity: &str) -> Option<u64> {
+    let (digits, suffix) = quantity.split_at(quantity.find(char::is_alphabetic).unwrap_or(quantity.len()));
+    let power = |base: u128, units: [&str; 5]| {
+        (1..).zip(units).find(|(_, unit)| *unit == suffix).map(|(exponent, _)| base.pow(exponent))
+    };
+    let factor = match suffix {
+        "m" => 1,
+        "" => 1000,
+        _ => power(1000, ["k", "M", "G", "T", "P"])
+            .or_else(|| power(1024, ["Ki", "Mi", "Gi", "Ti", "Pi"]))
+            .or_else(|| 10_u128.checked_pow(suffix.strip_prefix(['e', 'E'])?.parse().ok()?))?
+            .checked_mul(1000)?,
+    };
+    scale_decimal(digits, factor)
+}

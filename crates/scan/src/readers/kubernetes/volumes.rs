@@ -1,0 +1,199 @@
+//! The volumes of a pod: what is in them, what init containers leave there, and where containers see it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_model::runtime::{Mount, Storage};
+
+use super::manifests::Resource;
+use super::pod::Pod;
+use crate::Loader;
+use crate::process::{Container, FileEntry, FileSystem};
+use crate::yaml::Yaml;
+
+pub(super) struct Volumes<'a> {
+    pod: &'a Pod<'a>,
+    by_name: BTreeMap<&'a str, Volume<'a>>,
+}
+
+struct Volume<'a> {
+    storage: Storage,
+    /// Rooted at `/`.
+    files: FileSystem,
+    is_read_only: bool,
+    /// Whether all pods of the workload get the same storage.
+    is_shared: bool,
+    sources: Vec<&'a Resource>,
+    /// The claim, path or Secret behind it.
+    backing: Option<&'a MappedText>,
+}
+
+impl<'a> Volumes<'a> {
+    pub(super) fn new(pod: &'a Pod<'a>) -> Self {
+        let declared = pod.spec["volumes"].items().iter();
+        let declared = declared.filter_map(|yaml| {
+            let mut fields = yaml
+                .entries()
+                .iter()
+                .flat_map(|(_, source)| ["claimName", "path", "secretName"].map(|key| &source[key]));
+            let backing = fields.find_map(Yaml::text);
+            Some((yaml["name"].as_str()?, Volume { backing, ..Volume::parse(yaml, pod) }))
+        });
+        let claimed = pod.workload.spec()["volumeClaimTemplates"].items().iter().filter_map(|claim| {
+            let name = claim["metadata"]["name"].text()?;
+            Some((
+                name.as_str(),
+                Volume { backing: Some(name), ..Volume::empty(Storage::Persistent, claim.span) },
+            ))
+        });
+        Volumes { pod, by_name: declared.chain(claimed).collect() }
+    }
+
+    pub(super) fn mount(&self, yaml: &Yaml, container: &mut Container) {
+        let has_replicas = self.pod.has_replicas();
+        for (path, mount) in mounts(yaml) {
+            let span = mount["mountPath"].span;
+            let undeclared = Volume::opaque(Storage::Unknown, span);
+            let volume =
+                mount["name"].as_str().and_then(|name| self.by_name.get(name)).unwrap_or(&undeclared);
+            let sub_path = self.sub_path(mount, container);
+            let root = volume.files.lookup(&sub_path).map_or(FileEntry::Directory, |entry| entry.value);
+            let is_single_file = match root {
+                FileEntry::Directory => false,
+                FileEntry::Unknown(_) => sub_path.extension().is_some(),
+                _ => true,
+            };
+            container.files.mount(&path, root, span);
+            let entries = volume.files.entries_below(&sub_path);
+            for (name, entry) in entries.take_while(|_| self.pod.manifests.budget.add_items(1)) {
+                container.files.insert(&path.join(name), entry.value.clone(), span);
+            }
+            container.runtime.mounts.push(Mount {
+                path,
+                storage: volume.storage,
+                source: volume
+                    .backing
+                    .into_iter()
+                    .flat_map(|name| [Some(name), mount["subPath"].text()])
+                    .flatten()
+                    .cloned()
+                    .collect(),
+                is_read_only: volume.is_read_only || mount["readOnly"].is_true(),
+                is_single_file,
+                shared_with: (volume.is_shared && has_replicas && mount["subPathExpr"].is_null())
+                    .then_some(span),
+                span,
+            });
+        }
+    }
+
+    /// Keeps what the container writes to its volumes.
+    pub(super) fn run_init_container(&mut self, yaml: &Yaml, container: &Container, loader: &mut Loader<'_>) {
+        if container.runtime.mounts.iter().all(|mount| mount.is_read_only) {
+            return;
+        }
+        let (end, mounts) = (container.run_to_completion(loader), mounts(yaml));
+        for (path, mount) in mounts.iter().filter(|(_, mount)| !mount["readOnly"].is_true()) {
+            let sub_path = self.sub_path(mount, container);
+            let volume = mount["name"].as_str().and_then(|name| self.by_name.get_mut(name));
+            let Some(volume) = volume.filter(|volume| !volume.is_read_only) else { continue };
+            for (name, entry) in end.files.entries_below(path) {
+                let file = path.join(name);
+                if file.ancestors().find(|dir| mounts.contains_key(*dir)) == Some(path) {
+                    volume.files.mount(&sub_path.join(name), entry.value.clone(), entry.span);
+                }
+            }
+        }
+    }
+
+    pub(super) fn mark_used(&self) {
+        for source in self.by_name.values().flat_map(|volume| &volume.sources) {
+            source.is_used.set(true);
+        }
+    }
+
+    fn sub_path(&self, mount: &Yaml, container: &Container) -> PathBuf {
+        let expanded =
+            mount["subPathExpr"].text().map(|path| self.pod.expand(path, &mut container.env.clone()));
+        Path::new("/").join(expanded.as_deref().or(mount["subPath"].as_str()).unwrap_or_default())
+    }
+}
+
+/// A container's mounts by their path, so that outer ones come first.
+fn mounts(container: &Yaml) -> BTreeMap<PathBuf, &Yaml> {
+    let mounts = container["volumeMounts"].items().iter();
+    mounts.filter_map(|mount| Some((Path::new("/").join(mount["mountPath"].as_str()?), mount))).collect()
+}
+
+impl<'a> Volume<'a> {
+    fn empty(storage: Storage, span: Span) -> Self {
+        let mut files = FileSystem::default();
+        files.insert(Path::new("/"), FileEntry::Directory, span);
+        Volume {
+            storage,
+            files,
+            is_read_only: storage == Storage::Config,
+            is_shared: false,
+            sources: Vec::new(),
+            backing: None,
+        }
+    }
+
+    fn opaque(storage: Storage, span: Span) -> Self {
+        let mut volume = Self::empty(storage, span);
+        let reason = "the content of its volume is not in these manifests".to_owned();
+        volume.files.insert(Path::new("/"), FileEntry::Unknown(reason), span);
+        volume
+    }
+
+    fn parse(yaml: &Yaml, pod: &Pod<'a>) -> Self {
+        let span = yaml.span;
+        let source = yaml.entries().iter().find(|(key, value)| key.as_str() != "name" && !value.is_null());
+        let Some((kind, source)) = source else { return Self::empty(Storage::Ephemeral, span) };
+        match kind.as_str() {
+            "emptyDir" if source["medium"].as_str() == Some("Memory") => Self::empty(Storage::Memory, span),
+            "emptyDir" | "ephemeral" => Self::empty(Storage::Ephemeral, span),
+            "configMap" | "secret" | "projected" => {
+                let mut volume = Self::empty(Storage::Config, span);
+                for projection in source["sources"].items().iter().chain([yaml]) {
+                    volume.project("ConfigMap", &projection["configMap"], pod);
+                    volume.project("Secret", &projection["secret"], pod);
+                }
+                volume
+            }
+            "persistentVolumeClaim" | "nfs" => Volume {
+                is_shared: true,
+                is_read_only: source["readOnly"].is_true(),
+                ..Self::opaque(Storage::Persistent, span)
+            },
+            "hostPath" => Self::opaque(Storage::Persistent, span),
+            _ => Self::opaque(Storage::Unknown, span),
+        }
+    }
+
+    /// Adds the keys of a `ConfigMap` or Secret as files.
+    fn project(&mut self, kind: &str, source: &Yaml, pod: &Pod<'a>) {
+        let Some(name) = source["name"].text().or(source["secretName"].text()) else { return };
+        let resource = pod.manifests.find(kind, name, pod.workload);
+        let items = source["items"].items().iter();
+        let mut paths: Vec<_> =
+            items.filter_map(|item| item["key"].as_str().zip(item["path"].as_str())).collect();
+        match resource {
+            _ if !paths.is_empty() || pod.manifests.budget.is_exceeded() => {}
+            Some(resource) => paths.extend(resource.data.keys().map(|key| (key.as_str(), key.as_str()))),
+            None => paths.push(("", "")),
+        }
+        pod.manifests.budget.add_items(paths.len());
+        for (key, path) in paths {
+            let entry =
+                resource.map_or_else(|| absent(kind, name), |resource| resource.file(key, name.span()));
+            self.files.insert(&Path::new("/").join(path), entry, name.span());
+        }
+        self.sources.extend(resource);
+    }
+}
+
+pub(super) fn absent(kind: &str, name: &str) -> FileEntry {
+    FileEntry::Unknown(format!("the {kind} `{name}` is not in these manifests"))
+}

@@ -1,0 +1,149 @@
+//! The syntax of unit files: systemd.syntax(7), and the specifiers and command lines of systemd.unit(5) and
+//! systemd.service(5).
+
+use cachewright_diagnostic::{MappedText, Span};
+
+use crate::process::{Environment, shell};
+use crate::readers::variables::name_length;
+use crate::server::mark_placeholders;
+
+/// The usual `ARG_MAX`. It keeps repeated variables from using unbounded memory.
+const MAX_COMMAND_BYTES: usize = 2 << 20;
+
+/// The `[Service]` sections of a unit and its drop-ins.
+pub(super) struct Unit {
+    /// Without `.service`.
+    pub name: String,
+    assignments: Vec<Assignment>,
+}
+
+pub(super) struct Assignment {
+    key: String,
+    pub value: MappedText,
+    pub span: Span,
+}
+
+impl Unit {
+    pub(super) fn new(name: &str) -> Self {
+        Unit { name: name.to_owned(), assignments: Vec::new() }
+    }
+
+    pub(super) fn add_file(&mut self, text: &MappedText) {
+        let text = mark_placeholders(text, &['$', '%']);
+        let (mut is_in_service, mut pending) = (false, MappedText::default());
+        for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).chain([""]) {
+            let continued = line.strip_suffix('\\');
+            pending.push(&text.slice_ref(continued.unwrap_or(line)));
+            if continued.is_some() {
+                pending.push_str(" ");
+                continue;
+            }
+            let line = std::mem::take(&mut pending);
+            if line.starts_with('[') {
+                is_in_service = line.as_str() == "[Service]";
+            } else if let Some((key, value)) = line.split_once('=').filter(|_| is_in_service) {
+                let value = self.expand_specifiers(&line.slice_ref(value.trim()));
+                self.assignments.push(Assignment { key: key.trim().to_owned(), value, span: line.span() });
+            }
+        }
+    }
+
+    /// The assignments after the last empty one, which resets the list.
+    pub(super) fn all(&self, key: &str) -> Vec<&Assignment> {
+        let all: Vec<_> = self.assignments.iter().filter(|assignment| assignment.key == key).collect();
+        all.rsplit(|assignment| assignment.value.is_empty()).next().unwrap_or_default().to_vec()
+    }
+
+    pub(super) fn last(&self, key: &str) -> Option<&Assignment> {
+        self.all(key).pop()
+    }
+
+    /// A boolean that is true, or one of the other modes that some of them have.
+    pub(super) fn enabled(&self, key: &str) -> Option<&Assignment> {
+        self.last(key)
+            .filter(|flag| !matches!(flag.value.to_ascii_lowercase().as_str(), "no" | "false" | "off" | "0"))
+    }
+
+    pub(super) fn words(&self, key: &str) -> Vec<MappedText> {
+        self.all(key).iter().filter_map(|list| shell::split_words(&list.value)).flatten().collect()
+    }
+
+    fn expand_specifiers(&self, value: &MappedText) -> MappedText {
+        let (prefix, instance) = self.name.split_once('@').unwrap_or((&self.name, ""));
+        substitute(value, '%', |rest, span| {
+            let text = match rest.chars().next().filter(char::is_ascii_alphabetic)? {
+                'i' | 'I' if !instance.is_empty() => instance,
+                'p' | 'P' => prefix,
+                'N' if !self.name.ends_with('@') => &self.name,
+                'C' => "/var/cache",
+                'E' => "/etc",
+                'L' => "/var/log",
+                'S' => "/var/lib",
+                't' => "/run",
+                _ => return Some((1, MappedText::unknown(&rest[..1], span(1)))),
+            };
+            Some((1, MappedText::derived(text, span(1))))
+        })
+    }
+}
+
+/// The arguments of an `Exec…=` line. `None` if a quote is not closed, or if it is too long to be executed.
+pub(super) fn command_args(line: &MappedText, env: &mut Environment) -> Option<Vec<MappedText>> {
+    let command = line.trim_start_matches(['@', '-', ':', '+', '!']);
+    let flags = &line[..line.len() - command.len()];
+    let mut words = shell::split_words(&line.slice_ref(command))?;
+    if flags.contains('@') && words.len() > 1 {
+        words.remove(1);
+    }
+    if flags.contains(':') {
+        return Some(words);
+    }
+    let (mut args, mut bytes) = (Vec::new(), 0);
+    let mut read = |name: &str, span: Span| {
+        let value =
+            env.read(name).or_else(|| is_set_by_systemd(name).then(|| MappedText::unknown(name, span)));
+        bytes += value.as_ref().map_or(0, |value| value.len());
+        match value.filter(|_| bytes <= MAX_COMMAND_BYTES) {
+            Some(value) if value.known().is_some() => value,
+            Some(value) => value.located_at(span),
+            None => MappedText::derived("", span),
+        }
+    };
+    for word in words {
+        // Only `$NAME` as a word of its own is split. Elsewhere, it needs braces.
+        match word.strip_prefix('$').filter(|name| name_length(name) == name.len()) {
+            Some(name) => args.extend(shell::split_words(&read(name, word.span()))?),
+            None => args.push(substitute(&word, '$', |rest, span| {
+                let inner = rest.strip_prefix('{')?;
+                let (name, after) = inner.split_at(name_length(inner));
+                after.starts_with('}').then(|| (name.len() + 2, read(name, span(name.len() + 2))))
+            })),
+        }
+    }
+    (bytes <= MAX_COMMAND_BYTES).then_some(args)
+}
+
+fn is_set_by_systemd(name: &str) -> bool {
+    matches!(name, "HOME" | "USER" | "LOGNAME" | "PATH") || name.ends_with("_DIRECTORY")
+}
+
+/// Expands what follows each `marker`, unless it is doubled. `expand` gets the text after the marker and a way to locate
+/// its first bytes, and returns how many it replaces.
+fn substitute(
+    text: &MappedText,
+    marker: char,
+    mut expand: impl FnMut(&str, &dyn Fn(usize) -> Span) -> Option<(usize, MappedText)>,
+) -> MappedText {
+    let (mut expanded, mut position) = (MappedText::default(), 0);
+    while let Some(start) = text[position..].find(marker).map(|offset| position + offset) {
+        let (literal, rest) = (text.slice(start..start + 1), &text[start + 1..]);
+        let span = |length| text.slice(start..start + 1 + length).span();
+        let found = literal.known().and_then(|_| expand(rest, &span));
+        let (length, value) = found.unwrap_or((usize::from(rest.starts_with(marker)), literal));
+        expanded.push(&text.slice(position..start));
+        expanded.push(&value);
+        position = start + 1 + length;
+    }
+    expanded.push(&text.slice(position..text.len()));
+    expanded
+}

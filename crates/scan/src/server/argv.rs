@@ -1,0 +1,189 @@
+//! Turns a server's arguments into lines of its configuration format.
+
+use cachewright_diagnostic::{MappedText, Provenance, Span};
+use cachewright_servers::catalog::memcached::OptionFacts;
+use cachewright_servers::catalog::{Engine, Release, memcached};
+use cachewright_servers::text::conf::{force_quote, quote_conf};
+
+use crate::ConfigKind;
+
+/// Debian's scripts that start memcached with the options in a file.
+const MEMCACHED_WRAPPERS: [&str; 2] = ["systemd-memcached-wrapper", "start-memcached"];
+
+/// The server that a program is.
+pub(crate) fn server_binary(path: &str) -> Option<(Engine, ConfigKind)> {
+    let name = path.rsplit('/').next().filter(|_| !path.contains("/init.d/"))?;
+    if name == "memcached" || MEMCACHED_WRAPPERS.contains(&name) {
+        return Some((Engine::Memcached, ConfigKind::Memcached));
+    }
+    let (engine, mode) = name.split_once('-')?;
+    // Amazon Linux has `redis6-server`.
+    let engine = engine
+        .trim_end_matches(char::is_numeric)
+        .parse()
+        .ok()
+        .filter(|engine| *engine != Engine::Memcached)?;
+    match mode {
+        "server" => Some((engine, ConfigKind::Server)),
+        "sentinel" => Some((engine, ConfigKind::Sentinel)),
+        _ => None,
+    }
+}
+
+/// Whether a call of a server only prints something, such as its version.
+pub(crate) fn exits_immediately(args: &[MappedText]) -> bool {
+    let [program, first, ..] = args else { return false };
+    let version_flag = if program.ends_with("memcached") { "-V" } else { "-v" };
+    [version_flag, "--version", "-h", "--help", "--test-memory", "--check-system"].contains(&first.as_str())
+}
+
+#[derive(Default)]
+pub(super) struct CommandLine {
+    pub file: Option<MappedText>,
+    /// The argument `-`.
+    pub stdin: Option<Span>,
+    /// One line for each option.
+    pub options: MappedText,
+    /// Words that are only known at run time, and may be any options.
+    pub unknown_words: Vec<MappedText>,
+}
+
+impl CommandLine {
+    /// Follows `main` in server.c. tests/servers/argv.rs compares it with real servers.
+    pub(super) fn redis(mut args: &[MappedText], release: Option<Release>) -> Self {
+        let mut parsed = CommandLine::default();
+        if let [file, rest @ ..] = args
+            && !file.starts_with('-')
+        {
+            (parsed.file, args) = (Some(file.clone()).filter(|file| !file.is_empty()), rest);
+        }
+        match args {
+            [dash, rest @ ..] | [rest @ .., dash] if dash.as_str() == "-" => {
+                (parsed.stdin, args) = (Some(dash.span()), rest);
+            }
+            _ => {}
+        }
+        let is_7_or_later = release.is_none_or(|release| release.versions.first.major >= 7);
+        while let [option, rest @ ..] = args {
+            let needs_value = option.starts_with("--")
+                && option.known().is_some_and(|option| option.split_whitespace().count() == 1)
+                && !["--save", "--sentinel"].iter().any(|name| option.eq_ignore_ascii_case(name));
+            let forced = usize::from(is_7_or_later && needs_value).min(rest.len());
+            let count = forced + rest[forced..].iter().take_while(|arg| !arg.starts_with("--")).count();
+            parsed.push_directive(option, &rest[..count], is_7_or_later);
+            args = &rest[count..];
+        }
+        parsed
+    }
+
+    fn push_directive(&mut self, option: &MappedText, mut values: &[MappedText], is_7_or_later: bool) {
+        // The server does not quote this argument, so it may include values.
+        let mut line =
+            option.strip_prefix("--").map_or_else(|| quote_value(option), |rest| option.slice_ref(rest));
+        let name = line.slice_ref(line.split_whitespace().next().unwrap_or_default());
+        let Some(name) = name.known().map(str::to_ascii_lowercase) else {
+            return self.unknown_words.push(option.clone());
+        };
+        let inline_values = line.split_whitespace().skip(1).count();
+        let expected = expected_values(&name, values).saturating_sub(inline_values);
+        if let Some(index) = (expected..values.len()).find(|index| starts_unknown(&values[*index])) {
+            self.unknown_words.push(values[index].clone());
+            values = &values[..index];
+        }
+        match (name.as_str(), inline_values + values.len()) {
+            ("sentinel", 0) => return,
+            ("save", 0) if is_7_or_later => line.push_str(" \"\""),
+            _ => {}
+        }
+        for value in values {
+            line.push_str(" ");
+            line.push(&quote_value(value));
+        }
+        self.options.push(&line);
+        self.options.push_str("\n");
+    }
+
+    /// Writes the arguments in the format of Debian's memcached.conf.
+    pub(super) fn memcached(program: &MappedText, args: &[MappedText]) -> Self {
+        let mut parsed = CommandLine::default();
+        if MEMCACHED_WRAPPERS.iter().any(|name| program.ends_with(name)) {
+            parsed.file =
+                Some(args.first().cloned().unwrap_or_else(|| program.with_text("/etc/memcached.conf")));
+            return parsed;
+        }
+        let mut args = args.iter();
+        while let Some(arg) = args.next() {
+            // memcached ignores operands.
+            let Some(option) = arg.strip_prefix('-') else {
+                parsed.unknown_words.extend(starts_unknown(arg).then(|| arg.clone()));
+                continue;
+            };
+            parsed.options.push(&arg.slice(0..1));
+            // That format drops lines that start with `-d` or `-h`.
+            parsed.options.push(&quote_memcached(&arg.slice_ref(option), option.starts_with(['d', 'h'])));
+            if takes_next_argument(option)
+                && let Some(value) = args.next()
+            {
+                parsed.options.push_str(" ");
+                parsed.options.push(&quote_memcached(value, value.is_empty()));
+            }
+            parsed.options.push_str("\n");
+        }
+        parsed
+    }
+}
+
+/// An unknown word after this many values is not a value.
+fn expected_values(directive: &str, values: &[MappedText]) -> usize {
+    match (directive, values.first().map(MappedText::as_str)) {
+        ("save", Some("")) => 1,
+        ("save" | "replicaof" | "slaveof" | "rename-command", _) => 2,
+        ("sentinel", Some(first)) if first.starts_with('$') => 0,
+        ("sentinel" | "bind" | "user" | "loadmodule" | "client-output-buffer-limit", _) => usize::MAX,
+        _ => 1,
+    }
+}
+
+/// Whether the value of a memcached option, given without its first dash, is in the next argument.
+fn takes_next_argument(option: &str) -> bool {
+    let needs_value = |facts: &OptionFacts| facts.takes_value() && facts.without_value.is_none();
+    let takes_value = |option: &memcached::MemcachedOption| option.revisions.last().is_some_and(needs_value);
+    match option.strip_prefix('-') {
+        Some(long) => !long.contains('=') && memcached::option(long).is_none_or(takes_value),
+        None => option
+            .find(|letter| memcached::option_by_short_flag(letter).is_some_and(takes_value))
+            .is_some_and(|index| index + 1 == option.len()),
+    }
+}
+
+fn starts_unknown(word: &MappedText) -> bool {
+    word.slice(0..1).has(Provenance::Unknown)
+}
+
+fn quote_value(value: &MappedText) -> MappedText {
+    if quote_conf(value.as_bytes()).is_ok_and(|quoted| quoted == value.as_str()) {
+        return value.clone();
+    }
+    enclose(value, "\"", |part| {
+        force_quote(part.as_bytes())
+            .map_or_else(|_| part.to_owned(), |quoted| quoted[1..quoted.len() - 1].to_owned())
+    })
+}
+
+fn quote_memcached(word: &MappedText, always: bool) -> MappedText {
+    if !always && word.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:,=".contains(c)) {
+        return word.clone();
+    }
+    enclose(word, "'", |part| part.replace('\'', r"'\''").replace('#', r"'\#'").replace('\n', " "))
+}
+
+/// Escapes each part separately, so that it keeps its origin.
+fn enclose(word: &MappedText, quote: &str, escape: impl Fn(&str) -> String) -> MappedText {
+    let mut quoted = MappedText::derived(quote, word.span());
+    for part in word.parts() {
+        let escaped = escape(&part);
+        quoted.push(&if escaped == part.as_str() { part } else { part.with_text(escaped) });
+    }
+    quoted.push_str(quote);
+    quoted
+}

@@ -1,0 +1,288 @@
+//! Loads a server's configuration in the order in which the server does: its file, includes, options and ACL file.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{Diagnostic, MappedText, Provenance, Span, Spanned, Syntax, builtin};
+use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::text::acl::AclFile;
+use cachewright_servers::text::conf::ConfDoc;
+
+use super::argv::CommandLine;
+use super::{ExistingServer, mark_placeholders};
+use crate::loader::normalize;
+use crate::process::{FileEntry, LookupError, Process};
+use crate::{ConfigKind, FileKind, Loader};
+
+/// Files that include each other twice double the work at each level, so all three are limited.
+const MAX_DEPTH: usize = 16;
+const MAX_INCLUDES: usize = 500;
+const MAX_BYTES: usize = 8 << 20;
+const GLOB_CHARACTERS: [char; 3] = ['*', '?', '['];
+
+/// A file that the server needs in order to start, and that could not be read.
+pub(crate) struct UnreadConfig {
+    pub path: PathBuf,
+    pub written: MappedText,
+    pub error: LookupError,
+}
+
+pub(super) struct ConfigReader<'a, 'files> {
+    server: &'a mut ExistingServer,
+    process: &'a Process,
+    loader: &'a mut Loader<'files>,
+    /// `dir` changes it as soon as the server reads that line.
+    working_dir: PathBuf,
+    /// The files that are being read, outermost first.
+    open_files: Vec<PathBuf>,
+    includes: usize,
+    bytes: usize,
+    has_hit_limit: bool,
+    acl_path: Option<MappedText>,
+    unread: Vec<UnreadConfig>,
+}
+
+impl<'a, 'files> ConfigReader<'a, 'files> {
+    pub(super) fn new(
+        server: &'a mut ExistingServer,
+        process: &'a Process,
+        loader: &'a mut Loader<'files>,
+    ) -> Self {
+        ConfigReader {
+            server,
+            process,
+            loader,
+            working_dir: process.working_dir.clone(),
+            open_files: Vec::new(),
+            includes: 0,
+            bytes: 0,
+            has_hit_limit: false,
+            acl_path: None,
+            unread: Vec::new(),
+        }
+    }
+
+    pub(super) fn add_command_line(&mut self, command: &CommandLine) {
+        if let Some(file) = &command.file {
+            self.include(file);
+        }
+        if let Some(dash) = command.stdin {
+            self.add_stdin(dash);
+        }
+        for word in &command.unknown_words {
+            self.add_unknown(word.span(), "its command line has options that are only known at run time");
+        }
+        let mut options = MappedText::derived("", self.server.declaration.span);
+        options.push(&command.options);
+        self.add_text(&options, Syntax::ServerFlags);
+    }
+
+    fn add_stdin(&mut self, dash: Span) {
+        const STDIN: &str = "/dev/stdin";
+        match self.process.files.lookup(Path::new(STDIN)).map(|entry| entry.value) {
+            Ok(FileEntry::File(_) | FileEntry::Edited(..)) => self.include(&MappedText::derived(STDIN, dash)),
+            _ => self.add_unknown(dash, "it reads settings from standard input"),
+        }
+    }
+
+    pub(super) fn add_file(&mut self, path: &Path, text: &MappedText) {
+        self.open_files.push(path.to_owned());
+        self.add_text(&self.as_deployed(text), Syntax::RedisConf);
+        self.open_files.pop();
+    }
+
+    pub(super) fn add_text(&mut self, text: &MappedText, syntax: Syntax) {
+        let text = self.drop_unknown_lines(text);
+        let syntax = if self.server.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { syntax };
+        let (index, doc) = (self.server.docs.len(), ConfDoc::parse(text.as_str()));
+        let id = self.loader.sources.add_mapped(&text, syntax);
+        self.bytes += text.len();
+        self.server.docs.push((id, doc.clone()));
+        if self.server.kind == ConfigKind::Acl {
+            self.server.acl_file = Some((id, AclFile::parse(text.as_str())));
+        }
+        for (line, directive) in doc.directives() {
+            self.server.order.push((index, line));
+            let [arg] = directive.args.as_slice() else { continue };
+            let path = || text.slice(arg.span.range()).align(&arg.to_string_lossy());
+            match &*directive.lowercase_name() {
+                "include" => self.include(&path()),
+                "dir" => self.working_dir.push(path().as_str()),
+                "aclfile" => self.acl_path = Some(path()).filter(|path| !path.is_empty()),
+                _ => {}
+            }
+        }
+    }
+
+    /// Loads the ACL file, which the server does after all settings.
+    pub(super) fn finish(mut self) -> Vec<UnreadConfig> {
+        let Some(written) = self.acl_path.take() else { return self.unread };
+        let (path, scope) = (self.resolve(&written), UnknownScope::Setting("user".to_owned()));
+        match self.process.files.read(&path, FileKind::ServerConfig, self.loader) {
+            Ok(text) => {
+                let first_new = self.server.unknowns.len();
+                let text = self.drop_unknown_lines(&self.as_deployed(&text));
+                self.server.unknowns.extend(self.process.files.unknown_edit(&path));
+                self.server.unknowns[first_new..]
+                    .iter_mut()
+                    .for_each(|unknown| unknown.scope = scope.clone());
+                let id = self.loader.sources.add_mapped(&text, Syntax::RedisConf);
+                self.server.acl_file = Some((id, AclFile::parse(text.as_str())));
+            }
+            Err(error) => self.add_unread(scope, UnreadConfig { path, written, error }),
+        }
+        self.unread
+    }
+
+    fn include(&mut self, written: &MappedText) {
+        if !self.is_within_limits(written.span()) {
+            return;
+        }
+        let lacks_globs = self.server.release.filter(|release| release.versions.first.major < 7);
+        if let Some(Spanned { value: release, .. }) = lacks_globs.filter(|_| written.contains('*')) {
+            let title = format!("{release} does not expand `*` in a file name, so it does not start");
+            let help = "include each file by its name, or upgrade to Redis 7.0 or later";
+            self.loader
+                .diagnostics
+                .push(Diagnostic::new(builtin::MISSING_CONFIG_FILE, written.span(), title).help(help));
+        }
+        let pattern = self.resolve(written);
+        match self.process.files.glob(&pattern, self.loader) {
+            Ok(paths) => {
+                for (index, path) in paths.into_iter().enumerate() {
+                    if index == 0 || self.is_within_limits(written.span()) {
+                        self.include_file(path, written);
+                    }
+                }
+            }
+            Err(error) => self.add_unknown(written.span(), cannot_read(written, error)),
+        }
+    }
+
+    fn include_file(&mut self, path: PathBuf, written: &MappedText) {
+        if self.open_files.contains(&path) {
+            return self.add_unknown(written.span(), cannot_read(written, "it includes itself"));
+        }
+        match self.process.files.read(&path, FileKind::ServerConfig, self.loader) {
+            Ok(text) => {
+                self.server.unknowns.extend(self.process.files.unknown_edit(&path));
+                self.add_file(&path, &text);
+            }
+            Err(error) => self
+                .add_unread(UnknownScope::AnySetting, UnreadConfig { path, written: written.clone(), error }),
+        }
+    }
+
+    /// Counts one more include.
+    fn is_within_limits(&mut self, span: Span) -> bool {
+        self.includes += 1;
+        let is_exceeded =
+            self.includes > MAX_INCLUDES || self.open_files.len() > MAX_DEPTH || self.bytes > MAX_BYTES;
+        if is_exceeded && !std::mem::replace(&mut self.has_hit_limit, true) {
+            let limits = format!("{MAX_INCLUDES} files, {MAX_DEPTH} levels or {} MiB", MAX_BYTES >> 20);
+            self.add_unknown(span, format!("its includes exceed cachewright's limit of {limits}"));
+        }
+        !is_exceeded
+    }
+
+    /// Outside a container, paths are those after deployment. In the repository, such a file is usually beside the one
+    /// that names it.
+    fn resolve(&self, written: &MappedText) -> PathBuf {
+        let path = normalize(&self.working_dir.join(written.as_str()));
+        if !self.is_on_host() || self.open_files.contains(&path) {
+            return path;
+        }
+        let is_glob = written.contains(GLOB_CHARACTERS);
+        let exists = |path: &Path| match self.process.files.lookup(path).map(|entry| entry.value) {
+            _ if is_glob => self.process.files.glob(path, self.loader).is_ok(),
+            Ok(FileEntry::Repository(path)) => {
+                self.loader.files.read_as(&path, FileKind::ServerConfig).is_ok()
+            }
+            entry => entry.is_ok(),
+        };
+        let referrer = Path::new(&self.loader.sources.get(written.span().source).name);
+        // `*.conf` without its directory would match unrelated files.
+        let suffixes = path_suffixes(&path).filter(|suffix| !is_glob || suffix.iter().count() > 1);
+        let nearby = suffixes.map(|suffix| referrer.with_file_name(suffix)).filter(|path| path != referrer);
+        let found = std::iter::once(path.clone()).chain(nearby).find(|path| exists(path));
+        found.unwrap_or(path)
+    }
+
+    fn is_on_host(&self) -> bool {
+        let root = self.process.files.lookup(Path::new("/")).map(|entry| entry.value);
+        matches!(root, Ok(FileEntry::Repository(path)) if path == Path::new("/"))
+    }
+
+    /// A container gets its files as they are. On the way to a host, they may be rendered.
+    fn as_deployed(&self, text: &MappedText) -> MappedText {
+        if self.is_on_host() { mark_placeholders(text, &[]) } else { text.clone() }
+    }
+
+    /// Removes the lines that start with a placeholder.
+    fn drop_unknown_lines(&mut self, text: &MappedText) -> MappedText {
+        if text.known().is_some() {
+            return text.clone();
+        }
+        let starts_unknown =
+            |line: &MappedText| line.slice_ref(line.trim_start()).slice(0..1).has(Provenance::Unknown);
+        let (unknown, known): (Vec<_>, Vec<_>) =
+            text.split_inclusive('\n').map(|line| text.slice_ref(line)).partition(starts_unknown);
+        if let Some(line) = unknown.first() {
+            self.add_unknown(line.slice_ref(line.trim()).span(), "cannot tell which settings this adds");
+        }
+        std::iter::once(text.slice(0..0)).chain(known.into_iter().map(replace_unknown_hashes)).collect()
+    }
+
+    fn add_unread(&mut self, scope: UnknownScope, file: UnreadConfig) {
+        let span = file.written.span();
+        if file.written.known().is_none() {
+            return self.server.unknowns.push(Unknown::new(
+                scope,
+                span,
+                "the file or options here are only known at run time",
+            ));
+        }
+        self.server.unknowns.push(Unknown::new(scope, span, cannot_read(&file.written, &file.error)));
+        self.unread.push(file);
+    }
+
+    fn add_unknown(&mut self, span: Span, reason: impl Into<String>) {
+        self.server.unknowns.push(Unknown::new(UnknownScope::AnySetting, span, reason));
+    }
+}
+
+/// Turns the ACL rule `#${HASH}`, which does not parse, into the unknown password that it stands for.
+fn replace_unknown_hashes(line: MappedText) -> MappedText {
+    if !line.starts_with("user ") || !line.contains(" #${") || line.has(Provenance::Confidential) {
+        return line;
+    }
+    // Scripts reuse one variable for all users.
+    let user = line.split_whitespace().nth(1).unwrap_or_default().to_ascii_uppercase();
+    let replace = |word: &str| {
+        let (rule, space) = word.split_at(word.trim_end().len());
+        let (name, rule) = (rule.strip_prefix("#${")?.strip_suffix('}')?, line.slice_ref(rule));
+        let password = MappedText::unknown(&format!("PASSWORD_OF_{user}_{name}"), rule.span());
+        let parts = [MappedText::derived(">", rule.span()), password, line.slice_ref(space)];
+        rule.has(Provenance::Unknown).then(|| parts.into_iter().collect::<MappedText>())
+    };
+    line.split_inclusive(' ').map(|word| replace(word).unwrap_or_else(|| line.slice_ref(word))).collect()
+}
+
+/// `etc/redis/a.conf`, `redis/a.conf` and `a.conf` for `/etc/redis/a.conf`.
+pub(crate) fn path_suffixes(path: &Path) -> impl Iterator<Item = PathBuf> {
+    /// Enough for `usr/local/etc/redis/redis.conf`.
+    const MAX_COMPONENTS: usize = 5;
+    let count = path.iter().count();
+    let first = count.saturating_sub(MAX_COMPONENTS).max(usize::from(path.has_root()));
+    (first..count).map(|skipped| path.iter().skip(skipped).collect())
+}
+
+/// A file's name for a message. An argument with whitespace is several words in one, and may include a password.
+pub(crate) fn describe_file(written: &MappedText) -> String {
+    let is_printable = !written.has(Provenance::Confidential) && !written.contains(char::is_whitespace);
+    if is_printable { format!("`{}`", written.as_str()) } else { "the file named here".to_owned() }
+}
+
+fn cannot_read(written: &MappedText, error: impl Display) -> String {
+    format!("cannot read {}: {error}", describe_file(written))
+}

@@ -1,0 +1,275 @@
+//! What every reader returns: a server with its configuration, its runtime, and what could not be read.
+
+mod argv;
+mod config;
+mod template;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
+use cachewright_model::Unknown;
+use cachewright_model::runtime::Runtime;
+use cachewright_servers::catalog::{Engine, Release};
+use cachewright_servers::text::acl::AclFile;
+use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
+
+use self::argv::CommandLine;
+pub(super) use self::argv::{exits_immediately, server_binary};
+use self::config::ConfigReader;
+pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
+pub(super) use self::template::mark_placeholders;
+use super::loader::{InputFile, normalize};
+use super::process::{Environment, FileSystem, Process, shell};
+use super::readers::live::LiveServerInfo;
+use super::{ConfigKind, Loader};
+
+/// One server process. Its spans refer to the sources of its [`Stack`](super::Stack).
+#[derive(Debug, Clone)]
+pub struct ExistingServer {
+    pub kind: ConfigKind,
+    /// Its service, workload, unit or file, with the place that declares it.
+    pub declaration: Spanned<PathBuf>,
+    /// Every DNS name and IP address that its platform gives it, the most specific first.
+    pub addresses: Vec<String>,
+    /// Known from its image or binary, even if the version is not.
+    pub engine: Option<Engine>,
+    /// With the span of the image tag.
+    pub release: Option<Spanned<Release>>,
+    /// Whether a directory walk found its file, which may then be meant for an old release.
+    pub may_be_outdated: bool,
+    /// Whether its image loads modules.
+    pub has_modules: bool,
+    /// `None` for a configuration file alone.
+    pub runtime: Option<Runtime>,
+    /// Its files and command-line options. Each source is mapped text, not a file.
+    pub docs: Vec<(SourceId, ConfDoc)>,
+    /// (Index in `docs`, line) of every directive, in the order in which the server reads them.
+    pub(super) order: Vec<(usize, usize)>,
+    /// The file that `aclfile` names, or the main file if it is an ACL file.
+    pub acl_file: Option<(SourceId, AclFile)>,
+    /// Set if the configuration was read from a running server.
+    pub live: Option<LiveServerInfo>,
+    /// The variables that it starts with.
+    pub(super) env: Environment,
+    /// Empty if the server is fully known.
+    pub unknowns: Vec<Unknown>,
+}
+
+/// Keeps derived names below the length limit for names in a spec.
+const MAX_NAME_LENGTH: usize = 100;
+
+impl ExistingServer {
+    /// A server without any configuration yet.
+    pub(super) fn new(kind: ConfigKind, name: &MappedText) -> Self {
+        ExistingServer {
+            kind,
+            declaration: Spanned::new(name.as_str().into(), name.span()),
+            addresses: Vec::new(),
+            engine: None,
+            release: None,
+            may_be_outdated: false,
+            has_modules: false,
+            runtime: None,
+            docs: Vec::new(),
+            order: Vec::new(),
+            acl_file: None,
+            live: None,
+            env: Environment::default(),
+            unknowns: Vec::new(),
+        }
+    }
+
+    /// The server that a configuration file describes.
+    pub(super) fn from_file(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
+        // Servers resolve includes against their working directory. Assume that it is the file's directory.
+        let process = Process {
+            files: FileSystem::host(file.text.span().shrink_to_start()),
+            working_dir: file.dir().into(),
+            ..Process::default()
+        };
+        Self::from_file_in(kind, file, &process, loader)
+    }
+
+    /// The server that a running one reports. Its values are final, whatever they look like.
+    pub(super) fn from_report(kind: ConfigKind, file: &InputFile, loader: &mut Loader<'_>) -> Self {
+        Self::from_file_in(kind, file, &Process::default(), loader)
+    }
+
+    fn from_file_in(kind: ConfigKind, file: &InputFile, process: &Process, loader: &mut Loader<'_>) -> Self {
+        let start = file.text.span().shrink_to_start();
+        let mut server = Self::new(kind, &MappedText::derived(file.path.to_string_lossy(), start));
+        let mut reader = ConfigReader::new(&mut server, process, loader);
+        reader.add_file(&file.path, &file.text);
+        reader.finish();
+        server
+    }
+
+    /// The server that `--argv` describes.
+    pub(crate) fn from_command_line(command: &str, loader: &mut Loader<'_>) -> Self {
+        let line = loader.add(Path::new("command line"), command).text;
+        let mut args = shell::split_words(&line).unwrap_or_default();
+        if args.first().is_none_or(|first| first.starts_with('-')) {
+            args.insert(0, line.with_text("command line"));
+        }
+        let name = args.first().cloned().unwrap_or_default();
+        Self::from_process(
+            &name,
+            &Process { args, files: FileSystem::host(line.span()), ..Process::default() },
+            loader,
+        )
+    }
+
+    /// The server that a call of `redis-server`, `valkey-sentinel`, `memcached` or the like starts.
+    pub(super) fn from_process(name: &MappedText, process: &Process, loader: &mut Loader<'_>) -> Self {
+        let mut server = Self::for_program(name, &process.args);
+        server.load(process, loader);
+        server
+    }
+
+    /// A server of the kind that a command starts, to be completed by [`Self::load`].
+    pub(super) fn for_program(name: &MappedText, args: &[MappedText]) -> Self {
+        let (engine, kind) = args.first().and_then(|program| server_binary(program)).unzip();
+        let kind = match kind.unwrap_or(ConfigKind::Server) {
+            ConfigKind::Server if args.iter().any(|arg| arg.as_str() == "--sentinel") => ConfigKind::Sentinel,
+            kind => kind,
+        };
+        ExistingServer { engine, ..Self::new(kind, name) }
+    }
+
+    /// A server whose command is unknown. The caller adds the reason.
+    pub(super) fn unread(
+        name: &MappedText,
+        engine: Option<Engine>,
+        is_sentinel: bool,
+        loader: &mut Loader<'_>,
+    ) -> Self {
+        let kind = match engine {
+            Some(Engine::Memcached) => ConfigKind::Memcached,
+            _ if is_sentinel => ConfigKind::Sentinel,
+            _ => ConfigKind::Server,
+        };
+        let mut server = ExistingServer { engine, ..Self::new(kind, name) };
+        server.add_config(&name.with_text(""), Syntax::ServerFlags, &Process::default(), loader);
+        server
+    }
+
+    /// Reads the arguments of `process` as this server's release does, and the files that they name.
+    pub(super) fn load(&mut self, process: &Process, loader: &mut Loader<'_>) -> Vec<UnreadConfig> {
+        self.env = process.env.clone();
+        let command = match process.args.split_first() {
+            Some((program, args)) if self.kind == ConfigKind::Memcached => {
+                CommandLine::memcached(program, args)
+            }
+            Some((_, args)) => CommandLine::redis(args, self.release.map(|release| release.value)),
+            None => CommandLine::default(),
+        };
+        if let Some(runtime) = &mut self.runtime {
+            let absolute = |file: &MappedText| {
+                Some(Spanned::new(normalize(&process.working_dir.join(file.known()?)), file.span()))
+            };
+            runtime.config_file = command.file.as_ref().and_then(absolute);
+            runtime.working_dir = Some(process.working_dir.clone());
+        }
+        self.unknowns.extend_from_slice(&process.unknowns);
+        let mut reader = ConfigReader::new(self, process, loader);
+        reader.add_command_line(&command);
+        reader.finish()
+    }
+
+    /// Appends lines in the format of the server's file, and the files that they refer to. `syntax` is how the user
+    /// would add a setting there.
+    pub(super) fn add_config(
+        &mut self,
+        text: &MappedText,
+        syntax: Syntax,
+        process: &Process,
+        loader: &mut Loader<'_>,
+    ) {
+        let mut reader = ConfigReader::new(self, process, loader);
+        reader.add_text(text, syntax);
+        reader.finish();
+    }
+
+    /// Puts lines before all others: the defaults that an image compiles in.
+    pub(super) fn add_defaults(&mut self, text: &MappedText, loader: &mut Loader<'_>) {
+        let own_lines = self.order.len();
+        self.add_config(text, Syntax::ServerFlags, &Process::default(), loader);
+        self.order.rotate_left(own_lines);
+    }
+
+    /// Whether its container runs none of the engines that we know.
+    pub fn is_fork(&self) -> bool {
+        self.runtime.is_some() && self.engine.is_none() && self.order.is_empty()
+    }
+
+    pub fn address(&self) -> Option<&str> {
+        self.addresses.first().map(String::as_str)
+    }
+
+    /// The directives in the order in which the server reads them.
+    pub fn lines(&self) -> impl Iterator<Item = (SourceId, &ConfDirective)> {
+        self.order.iter().filter_map(|(doc, line)| {
+            let (id, doc) = &self.docs[*doc];
+            Some((*id, doc.directive(*line)?))
+        })
+    }
+
+    pub(crate) fn last_line(&self, names: &[&str]) -> Option<(SourceId, &ConfDirective)> {
+        self.lines().filter(|(_, line)| names.iter().any(|name| line.has_name(name))).last()
+    }
+
+    /// The span and name of each repeated user declaration.
+    pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
+        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.has_name("user"));
+        let in_conf = lines.filter_map(|(source, line)| {
+            Some((source, line.args.first()?.span, line.args[0].to_string_lossy()))
+        });
+        let in_file = self.acl_file.iter().flat_map(|(source, file)| {
+            file.users().map(|(_, user)| (*source, user.name.span, user.name.to_string_lossy()))
+        });
+        let mut seen = BTreeSet::new();
+        in_conf.chain(in_file).filter_map(move |(source, span, name)| {
+            let is_new = seen.insert(name.clone().into_owned());
+            (!is_new).then(|| (Span { source, start: span.start, end: span.end }, name.into_owned()))
+        })
+    }
+
+    /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
+    pub fn declares_default_user(&self) -> bool {
+        let is_default = |line: &ConfDirective| {
+            line.has_name("user") && line.args.first().is_some_and(|name| name.value == b"default")
+        };
+        self.lines().any(|(_, line)| line.has_name("aclfile") || is_default(line))
+    }
+
+    /// The text of the main file, or its command line with each option on its own line.
+    pub fn text(&self) -> &[u8] {
+        self.docs[0].1.to_bytes()
+    }
+
+    /// The beginning of the main file.
+    pub fn start_span(&self) -> Span {
+        Span { source: self.docs[0].0, start: 0, end: 0 }
+    }
+
+    /// The name in its declaration. It is only a real path for a configuration file or a Dockerfile.
+    pub fn path(&self) -> &Path {
+        &self.declaration
+    }
+
+    /// The last part of [`Self::path`], sanitized for use as a name in a spec.
+    pub fn name(&self) -> String {
+        sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
+    }
+}
+
+/// Turns any string into a name that a spec accepts.
+pub(super) fn sanitize_name(name: &str) -> String {
+    let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
+    let name: String = name.chars().map(allowed).take(MAX_NAME_LENGTH).collect();
+    let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
+    if name.is_empty() { "server".to_owned() } else { name.to_owned() }
+}

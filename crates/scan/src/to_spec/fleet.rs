@@ -1,0 +1,304 @@
+//! Builds the hosts and topology of an imported spec. `pipeline::import` adds the settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_diagnostic::Span;
+use cachewright_model::spec::TopologyKind;
+use cachewright_model::spec::raw::{RawTable, RawValue};
+use cachewright_servers::catalog::{Engine, Modules, Target};
+
+use super::ConfigKind;
+use super::groups::{ServerGroup, group_sentinels, group_servers};
+use super::hosts::Hosts;
+use super::instance::ImportedInstance;
+use super::names::{deployment_name, unique_name};
+use super::pins::{guessed_pins, observed_pins};
+use super::sentinel::MonitoredPrimary;
+use super::tables::{same_value, set_path, text_node};
+use crate::server::sanitize_name;
+
+/// Limits how many placeholder sentinels are added to reach a quorum. A higher quorum is a typo.
+const MAX_SENTINELS: i64 = 15;
+
+/// Three shards with one replica each. Smaller clusters are assumed to have no replicas.
+const MIN_NODES_WITH_REPLICAS: usize = 6;
+
+/// A spec without settings, and which file each of its nodes comes from.
+#[derive(Debug, Default)]
+pub(crate) struct SpecDraft {
+    pub root: RawTable,
+    /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
+    pub nodes: BTreeMap<(&'static str, String, String), usize>,
+    /// What the input leaves open, and the user should confirm.
+    pub assumptions: Vec<String>,
+}
+
+/// The root table and the name of a deployment or sentinel set.
+type RecordPath<'a> = (&'static str, &'a str);
+
+/// Derives hosts, deployments and sentinel sets from the imported servers.
+pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
+    let mut builder =
+        SkeletonBuilder { hosts: Hosts::new(instances), draft: SpecDraft::default(), instances };
+    builder.draft.root.set("format", RawValue::Integer(1), Span::default());
+    builder.draft.root.set("name", text(&sanitize_name(name)), Span::default());
+    let groups = group_servers(instances);
+    for group in &groups {
+        builder.add_deployment(group);
+    }
+    let sets = group_sentinels(instances, &groups);
+    for members in &sets {
+        let is_monitored = |group: &&ServerGroup| group.sentinels.iter().any(|index| members.contains(index));
+        let monitored: Vec<&ServerGroup> = groups.iter().filter(is_monitored).collect();
+        let name =
+            if sets.len() == 1 { "main" } else { monitored.first().map_or("idle", |group| &group.name) };
+        builder.add_sentinels(name, members, &monitored);
+    }
+    builder.add_memcached(groups.into_iter().map(|group| group.name).collect());
+    builder.hosts.write_to(&mut builder.draft);
+    builder.draft
+}
+
+struct SkeletonBuilder<'i, 's> {
+    hosts: Hosts<'i, 's>,
+    draft: SpecDraft,
+    instances: &'i [ImportedInstance<'s>],
+}
+
+impl<'i> SkeletonBuilder<'i, '_> {
+    fn set(&mut self, (section, name): RecordPath<'_>, keys: &[&str], value: RawValue) {
+        set_path(&mut self.draft.root, &[&[section, name], keys].concat(), value);
+    }
+
+    /// The oldest version among the group's servers, or else among its sentinels.
+    fn target(&self, group: &ServerGroup) -> Target {
+        let known = if group.members.is_empty() { &group.sentinels } else { &group.members };
+        let targets = known.iter().map(|index| self.instances[*index].target);
+        targets.min_by_key(|target| target.versions).expect("a group has a server or a sentinel")
+    }
+
+    /// What the first of the group's sentinels knows about it.
+    fn monitor(&self, group: &ServerGroup) -> Option<&'i MonitoredPrimary> {
+        self.instances[*group.sentinels.first()?].monitored.get(group.master_name.as_ref()?)
+    }
+
+    fn add_record(&mut self, record: RecordPath<'_>, target: Target, port: u16, default_port: u16) {
+        self.set(record, &["version"], text(&target.versions.to_string()));
+        if target.build.modules != Modules::NONE {
+            self.set(record, &["build", "modules"], RawValue::Bool(true));
+        }
+        if port != default_port {
+            self.set(record, &["port"], RawValue::Integer(port.into()));
+        }
+    }
+
+    /// `members` has the instance for each of `hosts`, starting at the position `first`.
+    fn add_nodes(
+        &mut self,
+        record: RecordPath<'_>,
+        hosts: &[String],
+        first: usize,
+        members: &[usize],
+        base_port: u16,
+    ) {
+        for (position, index) in (first..).zip(members) {
+            let (host, port) = (&hosts[position], self.instances[*index].port);
+            let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
+            // A spec assigns consecutive ports on each host, and names the nodes after them.
+            let derived_port =
+                base_port.saturating_add(nodes_on_host(&hosts[..position]).try_into().unwrap_or(0));
+            let id = if nodes_on_host(hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
+            if port != derived_port {
+                self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
+            }
+            self.draft.nodes.insert((record.0, record.1.to_owned(), id), *index);
+        }
+    }
+
+    fn add_deployment(&mut self, group: &ServerGroup) {
+        let target = self.target(group);
+        let record = (target.engine.name(), group.name.as_str());
+        let first = group.members.first().map(|index| &self.instances[*index]);
+        let primary_port = group.unimported_primary.as_ref().map(|(_, port)| *port);
+        let port = primary_port.or(first.map(|first| first.port)).unwrap_or(6379);
+        let hosts = self.add_hosts(group, port);
+        self.add_record(record, target, port, 6379);
+        self.set(record, &["topology"], text(group.topology.name()));
+        match group.topology {
+            TopologyKind::Cluster => self.add_cluster(record, group, &hosts),
+            TopologyKind::Standalone => {
+                self.set(record, &["hosts"], list(&hosts));
+                self.add_nodes(record, &hosts, 0, &group.members, port);
+            }
+            TopologyKind::Replicated | TopologyKind::Sentinel => {
+                self.set(record, &["initial-primary"], text(&hosts[0]));
+                if hosts.len() > 1 {
+                    self.set(record, &["replicas"], list(&hosts[1..]));
+                }
+                self.add_nodes(record, &hosts, primary_port.is_some().into(), &group.members, port);
+            }
+        }
+        let has_peers = group.topology != TopologyKind::Standalone;
+        if let Some(tls) = first.and_then(|first| first.tls(has_peers)) {
+            self.set(record, &["tls"], RawValue::Table(tls));
+        }
+        if has_peers && BTreeSet::from_iter(&hosts).len() < hosts.len().max(2) {
+            // Nodes that share a host do not survive its failure.
+            self.set(record, &["survives"], text("nothing"));
+        }
+        if !has_peers && first.is_some_and(|first| first.in_cluster) {
+            let name = &group.name;
+            self.draft
+                .assumptions
+                .push(format!("`{name}` is part of a cluster: import all of its nodes together"));
+        }
+    }
+
+    /// The host of each node, including the nodes that only other servers mention.
+    fn add_hosts(&mut self, group: &ServerGroup, port: u16) -> Vec<String> {
+        let (name, mut hosts) = (&group.name, self.hosts.add_servers(&group.members));
+        if let Some((address, _)) = &group.unimported_primary {
+            hosts.insert(0, self.hosts.add(address, "primary"));
+            self.draft
+                .assumptions
+                .push(format!("the primary of `{name}` is not in the input: its settings are a guess"));
+        } else if group.is_primary_assumed {
+            let first = &hosts[0];
+            self.draft
+                .assumptions
+                .push(format!("`{name}` chooses its primary at run time: the spec assumes `{first}`"));
+        }
+        if let Some(monitor) = self.monitor(group).filter(|_| group.members.is_empty()) {
+            let replicas = monitor.replicas.iter().filter(|replica| replica.1 == port);
+            hosts.extend(replicas.map(|(address, _)| self.hosts.add(address, "replica")));
+        }
+        hosts
+    }
+
+    fn add_cluster(&mut self, record: RecordPath<'_>, group: &ServerGroup, hosts: &[String]) {
+        let (instances, name) = (self.instances, &group.name);
+        for (host, index) in hosts.iter().zip(&group.members) {
+            self.draft
+                .nodes
+                .insert((record.0, name.clone(), format!("{host}-{}", instances[*index].port)), *index);
+        }
+        let (shards, replicas, pins) = observed_pins(group, instances, hosts).unwrap_or_else(|| {
+            let declared =
+                group.members.first().and_then(|first| instances[*first].server.runtime.as_ref()?.shards);
+            let nodes = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
+            if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
+                return (shards.into(), (nodes / shards - 1).into(), RawTable::default());
+            }
+            let has_replicas = hosts.len() >= MIN_NODES_WITH_REPLICAS && hosts.len().is_multiple_of(2);
+            let shards = if has_replicas { hosts.len() / 2 } else { hosts.len() };
+            self.draft
+                .assumptions
+                .push(format!("the shards of `{name}` are a guess: compare with `CLUSTER SHARDS`"));
+            let ports: BTreeSet<u16> = group.members.iter().map(|index| instances[*index].port).collect();
+            let pins = if ports.len() > 1 {
+                guessed_pins(group, instances, hosts, shards)
+            } else {
+                RawTable::default()
+            };
+            (shards.try_into().unwrap_or(1), has_replicas.into(), pins)
+        });
+        let mut seen = BTreeSet::new();
+        let distinct: Vec<String> = hosts.iter().filter(|host| seen.insert(*host)).cloned().collect();
+        self.set(record, &["hosts"], list(&distinct));
+        self.set(record, &["shards"], RawValue::Integer(shards));
+        self.set(record, &["replicas"], RawValue::Integer(replicas));
+        if !pins.entries.is_empty() {
+            self.set(record, &["pins"], RawValue::Table(pins));
+        }
+    }
+
+    fn add_sentinels(&mut self, name: &str, members: &[usize], monitored: &[&ServerGroup]) {
+        let (record, first) = (("sentinels", name), &self.instances[members[0]]);
+        let monitors: Vec<_> = monitored.iter().filter_map(|group| self.monitor(group)).collect();
+        let mut hosts = self.hosts.add_servers(members);
+        // Containers are declared together, but other sentinels' files may just not have been given.
+        let quorum = monitors.iter().filter_map(|monitor| Some(monitor.quorum?.value)).max();
+        let needed = quorum.filter(|_| !first.is_container()).unwrap_or(0).min(MAX_SENTINELS);
+        for number in hosts.len() + 1..=needed.try_into().unwrap_or(0) {
+            hosts.push(self.hosts.add_placeholder(&format!("sentinel-{number}")));
+        }
+        self.add_record(record, first.target, first.port, 26379);
+        self.set(record, &["hosts"], list(&hosts));
+        self.add_nodes(record, &hosts, 0, members, first.port);
+        let mut targets = monitored.iter().map(|group| self.target(group)).chain([first.target]);
+        if targets.any(|target| target.engine != Engine::Redis) {
+            self.set(record, &["engine"], text(first.target.engine.name()));
+        }
+        if let Some(tls) = first.tls(true) {
+            self.set(record, &["tls"], RawValue::Table(tls));
+        }
+        let password = shared_password(&monitors);
+        if let Some(password) = password {
+            self.set(record, &["auth", "password"], password.clone());
+        }
+        for (group, monitor) in monitored.iter().zip(&monitors) {
+            let mut table = self.sentinel_table(name, group, monitor);
+            table.entries.retain(|key, _| password.is_none() || !key.starts_with("auth-"));
+            let deployment = (self.target(group).engine.name(), group.name.as_str());
+            self.set(deployment, &["sentinel"], RawValue::Table(table));
+            // Servers without a file must require the password that their sentinels use.
+            if let Some(password) = shared_password(&[*monitor]).filter(|_| group.members.is_empty()) {
+                self.set(deployment, &["replication", "password"], password.clone());
+            }
+        }
+    }
+
+    fn sentinel_table(&self, set: &str, group: &ServerGroup, monitor: &MonitoredPrimary) -> RawTable {
+        let (mut table, span) = (monitor.settings.clone(), Span::default());
+        let majority = (group.sentinels.len() / 2 + 1).try_into().unwrap_or(1);
+        table.set("set", text(set), span);
+        table.set("quorum", RawValue::Integer(monitor.quorum.map_or(majority, |quorum| quorum.value)), span);
+        let withheld = &self.instances[group.sentinels[0]].withheld_words;
+        if let Some(name) =
+            group.master_name.as_ref().filter(|name| **name != group.name && !withheld.contains(*name))
+        {
+            table.set("master-name", text(name), span);
+        }
+        table
+    }
+
+    /// One deployment for the copies of each container, and for the other servers one per port.
+    fn add_memcached(&mut self, mut taken: BTreeSet<String>) {
+        let instances = self.instances;
+        let mut deployments: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for (index, instance) in instances.iter().enumerate() {
+            if instance.server.kind == ConfigKind::Memcached {
+                let container = instance.is_container().then_some(&instance.server.declaration);
+                deployments.entry((container, instance.port)).or_default().push(index);
+            }
+        }
+        for ((_, port), members) in deployments {
+            let first = &instances[members[0]];
+            let name = unique_name(&deployment_name(first, "memcached"), |name| taken.contains(name));
+            let (record, hosts) = (("memcached", name.as_str()), self.hosts.add_servers(&members));
+            self.add_record(record, first.target, port, 11211);
+            self.set(record, &["hosts"], list(&hosts));
+            self.add_nodes(record, &hosts, 0, &members, port);
+            taken.insert(name);
+        }
+    }
+}
+
+/// The password for a set's `auth`, which applies to every primary. A user there would get derived permissions instead
+/// of its own.
+fn shared_password<'m>(monitors: &[&'m MonitoredPrimary]) -> Option<&'m RawValue> {
+    let password = &monitors.first()?.settings.get("auth-pass")?.value;
+    let is_shared = monitors.iter().map(|monitor| &monitor.settings).all(|settings| {
+        settings.get("auth-user").is_none()
+            && settings.get("auth-pass").is_some_and(|other| same_value(&other.value, password))
+    });
+    (is_shared && matches!(password, RawValue::Table(_))).then_some(password)
+}
+
+fn text(text: &str) -> RawValue {
+    RawValue::Text(text.to_owned())
+}
+
+fn list(hosts: &[String]) -> RawValue {
+    RawValue::List(hosts.iter().map(|host| text_node(host)).collect())
+}

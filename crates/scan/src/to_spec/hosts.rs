@@ -1,0 +1,112 @@
+//! The hosts of an imported spec.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+
+use cachewright_model::is_loopback;
+use cachewright_model::spec::raw::RawValue;
+use cachewright_servers::value::format_size;
+
+use super::SpecDraft;
+use super::addresses::is_address;
+use super::instance::ImportedInstance;
+use super::names::{deployment_name, unique_name};
+use super::tables::set_path;
+use crate::server::sanitize_name;
+
+pub(super) struct Hosts<'i, 's> {
+    instances: &'i [ImportedInstance<'s>],
+    by_name: BTreeMap<String, Host>,
+}
+
+#[derive(Default)]
+struct Host {
+    /// `None` if the user has to fill it in.
+    address: Option<String>,
+    /// The limit of each container on it.
+    memory_limits: Vec<Option<u64>>,
+}
+
+impl<'i, 's> Hosts<'i, 's> {
+    pub(super) fn new(instances: &'i [ImportedInstance<'s>]) -> Self {
+        Hosts { instances, by_name: BTreeMap::new() }
+    }
+
+    /// Returns the name of the host with this address. `fallback` names it if the address is not a host name.
+    pub(super) fn add(&mut self, address: &str, fallback: &str) -> String {
+        let is_withheld = self.instances.iter().any(|instance| instance.withheld_words.contains(address));
+        let is_declared = self.instances.iter().any(|instance| instance.server.address() == Some(address));
+        if (is_withheld && !is_declared) || !is_address(address) {
+            return self.add_placeholder(fallback);
+        }
+        if let Some((name, _)) =
+            self.by_name.iter().find(|(_, host)| host.address.as_deref() == Some(address))
+        {
+            return name.clone();
+        }
+        let label = address.split('.').next().filter(|_| address.parse::<IpAddr>().is_err());
+        self.insert(label.unwrap_or(fallback), Some(address.to_owned()))
+    }
+
+    pub(super) fn add_placeholder(&mut self, name: &str) -> String {
+        self.insert(name, None)
+    }
+
+    fn insert(&mut self, name: &str, address: Option<String>) -> String {
+        let name = unique_name(&sanitize_name(name), |name| self.by_name.contains_key(name));
+        self.by_name.insert(name.clone(), Host { address, ..Host::default() });
+        name
+    }
+
+    /// Returns the name of each server's host.
+    pub(super) fn add_servers(&mut self, members: &[usize]) -> Vec<String> {
+        members.iter().map(|index| self.add_server(&self.instances[*index])).collect()
+    }
+
+    fn add_server(&mut self, instance: &ImportedInstance<'_>) -> String {
+        let name = match &instance.address {
+            Some(address) => self.add(address, &deployment_name(instance, "cache-1")),
+            None => self.add_by_path(instance),
+        };
+        let container = instance.server.runtime.as_ref().filter(|_| instance.is_container());
+        let limit = container.and_then(|runtime| Some(runtime.memory_limit?.value));
+        self.by_name.entry(name.clone()).or_default().memory_limits.push(limit);
+        name
+    }
+
+    /// A server without an address gets a host named after its file or directory.
+    fn add_by_path(&mut self, instance: &ImportedInstance<'_>) -> String {
+        let path = instance.server.path();
+        let dir = path.parent().and_then(Path::file_name);
+        if let Some(host) = self.by_name.keys().find(|name| dir.is_some_and(|dir| dir == name.as_str())) {
+            return host.clone();
+        }
+        // Servers that use the same port must be on different hosts.
+        let same_port =
+            self.instances.iter().filter(|other| other.address.is_none() && other.port == instance.port);
+        let mut primaries = self.instances.iter().flat_map(ImportedInstance::primaries);
+        if same_port.count() == 1 && primaries.all(|(host, _)| is_loopback(&host)) {
+            return self.add("127.0.0.1", "local");
+        }
+        let same_stem =
+            self.instances.iter().filter(|other| other.server.path().file_stem() == path.file_stem());
+        let name = dir.filter(|_| same_stem.count() > 1).or(path.file_stem()).unwrap_or_default();
+        let name = sanitize_name(&name.to_string_lossy()).replace('.', "-");
+        if name.starts_with(|c: char| c.is_ascii_digit()) { format!("host-{name}") } else { name }
+    }
+
+    pub(super) fn write_to(self, draft: &mut SpecDraft) {
+        for (name, host) in self.by_name {
+            let address = host.address.unwrap_or_else(|| {
+                draft.assumptions.push(format!("the address of the host `{name}` is unknown: set it"));
+                name.clone()
+            });
+            set_path(&mut draft.root, &["hosts", &name, "address"], RawValue::Text(address));
+            let memory = host.memory_limits.iter().try_fold(0_u64, |sum, limit| sum.checked_add((*limit)?));
+            if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
+                set_path(&mut draft.root, &["hosts", &name, "memory"], RawValue::Text(format_size(bytes)));
+            }
+        }
+    }
+}

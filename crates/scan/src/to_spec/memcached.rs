@@ -1,0 +1,115 @@
+//! memcached's arguments: a command line, Debian's memcached.conf, or the variables of a sysconfig file.
+
+use cachewright_diagnostic::{SourceId, Span};
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_servers::catalog::memcached;
+use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
+use cachewright_servers::text::argv::{
+    ArgLocation, ArgvItem, OptionSpec, TakesValue, read_argv, read_sub_options,
+};
+use cachewright_servers::text::env_file::EnvFile;
+use cachewright_servers::text::memcached_conf::MemcachedConfFile;
+use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
+
+use super::source_span;
+
+/// Sysconfig variables, and the options that the systemd unit passes them to.
+const VARIABLES: [(&str, &str); 4] =
+    [("USER", "--user"), ("PORT", "--port"), ("MAXCONN", "--conn-limit"), ("CACHESIZE", "--memory-limit")];
+
+/// Returns the `config` table, and the arguments that memcached would reject.
+pub(crate) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
+    let (words, mut errors) = read_arguments(text);
+    let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
+    let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
+    let span = |location: ArgLocation| {
+        words.get(location.arg_index).map_or_else(ByteRange::default, |word| word.span)
+    };
+    let mut options = RawTable::default();
+    for item in read_argv(&values, &specs) {
+        match item {
+            ArgvItem::Option { spec, location, value } if spec.name == "extended" => {
+                let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
+                for sub in read_sub_options(&value.0) {
+                    let text = sub.value.map(|value| value.to_string_lossy().into_owned());
+                    let span = source_span(source, span(value.1));
+                    add_option(&mut options, &sub.name.to_string_lossy(), text, span, span);
+                }
+            }
+            ArgvItem::Option { spec, location, value } => {
+                let text = value.as_ref().map(|value| String::from_utf8_lossy(&value.bytes).into_owned());
+                let value = value.map_or(span(location), |value| span(value.location));
+                let name = spec
+                    .short
+                    .and_then(memcached::option_by_short_flag)
+                    .map_or(spec.name, |option| option.name);
+                add_option(
+                    &mut options,
+                    name,
+                    text,
+                    source_span(source, value),
+                    source_span(source, span(location)),
+                );
+            }
+            ArgvItem::Invalid { location, problem } => errors.push((span(location), problem)),
+            ArgvItem::Operand(_) | ArgvItem::Terminator(_) => {}
+        }
+    }
+    (options, errors.into_iter().map(|(span, problem)| (source_span(source, span), problem)).collect())
+}
+
+fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>) {
+    let file = EnvFile::parse(text);
+    if file.get("CACHESIZE").is_none() && file.get("OPTIONS").is_none() {
+        let conf = MemcachedConfFile::parse(text);
+        let errors = conf.errors().iter().map(|error| (error.span, error.kind)).collect();
+        return (conf.words().to_vec(), errors);
+    }
+    let mut words = Vec::new();
+    for (variable, option) in VARIABLES {
+        if let Some(entry) = file.get(variable).filter(|entry| !entry.value.value.is_empty()) {
+            let value = format!("{option}={}", entry.value.to_string_lossy());
+            words.push(Word { value: value.into_bytes(), span: entry.value.span });
+        }
+    }
+    words.extend(file.get("OPTIONS").iter().flat_map(|entry| entry.words.clone()));
+    (words, Vec::new())
+}
+
+fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
+    let OptionSyntax::Flag { short, long } = option.syntax else { return None };
+    let takes = match newest_facts(option) {
+        Some(facts) if !facts.takes_value() => TakesValue::No,
+        Some(facts) if facts.without_value.is_some() => TakesValue::OptionalLong,
+        _ => TakesValue::Required,
+    };
+    Some(OptionSpec { name: long.unwrap_or(option.name), short: Some(short), takes_value: takes })
+}
+
+fn newest_facts(option: &MemcachedOption) -> Option<&'static OptionFacts> {
+    option.revisions.last()
+}
+
+/// Adds an option, which may be given several times.
+fn add_option(options: &mut RawTable, name: &str, value: Option<String>, span: Span, key: Span) {
+    let known = memcached::option(name);
+    let previous = options.get(name).map(|node| node.value.clone());
+    let is_counter = known.and_then(newest_facts).is_some_and(|facts| facts.value == OptionValue::Counter);
+    let value = match (value, previous) {
+        (None, Some(RawValue::Integer(times))) if is_counter => RawValue::Integer(times + 1),
+        (None, _) if is_counter => RawValue::Integer(1),
+        (None, _) => RawValue::Bool(true),
+        (Some(text), Some(RawValue::List(mut items))) => {
+            items.push(RawNode { value: RawValue::Text(text), span });
+            RawValue::List(items)
+        }
+        (Some(text), _) if known.is_some_and(|known| known.accumulates) => {
+            RawValue::List(vec![RawNode { value: RawValue::Text(text), span }])
+        }
+        (Some(text), _) => match text.parse::<i64>() {
+            Ok(number) if number.to_string() == text => RawValue::Integer(number),
+            _ => RawValue::Text(text),
+        },
+    };
+    options.set_with_key_span(name, key, value, span);
+}

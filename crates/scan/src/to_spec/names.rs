@@ -1,0 +1,68 @@
+//! Names for imported deployments. They do not depend on settings, so two versions of an input can be compared.
+
+use std::path::Path;
+
+use super::ExistingServer;
+use super::instance::ImportedInstance;
+use crate::server::sanitize_name;
+
+/// Words that tell the members of one deployment apart.
+const ROLE_WORDS: [&str; 10] =
+    ["master", "primary", "leader", "slave", "replica", "follower", "node", "m", "s", "r"];
+
+/// `base`, or else the first of `base-2`, `base-3`, … that is free.
+pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let numbered = (2..usize::MAX).map(|number| format!("{base}-{number}"));
+    std::iter::once(base.to_owned()).chain(numbered).find(|name| !is_taken(name)).unwrap_or_default()
+}
+
+/// The name of a container's service or workload, or else one from the server's file.
+pub(super) fn deployment_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
+    match instance.server.path().iter().next().filter(|_| instance.is_container()) {
+        Some(workload) => without_roles(sanitize_name(&workload.to_string_lossy()).split('-'), fallback),
+        None => sanitize_name(&name_from_path(instance.server, fallback)),
+    }
+}
+
+/// What the names of numbered containers have in common.
+pub(super) fn common_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
+    let name = if instance.is_container() { deployment_name(instance, fallback) } else { String::new() };
+    let words = name.split(['-', '_']).map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()));
+    without_roles(words, fallback)
+}
+
+fn without_roles<'a>(words: impl Iterator<Item = &'a str>, fallback: &str) -> String {
+    let words: Vec<&str> = words.filter(|word| !word.is_empty() && !ROLE_WORDS.contains(word)).collect();
+    let name = words.join("-");
+    if name.contains(char::is_alphabetic) { sanitize_name(&name) } else { fallback.to_owned() }
+}
+
+/// Derives a name from the file name or else its directory, ignoring numbers and generic words.
+fn name_from_path(server: &ExistingServer, fallback: &str) -> String {
+    const GENERIC_WORDS: [&str; 14] = [
+        "redis",
+        "valkey",
+        "memcached",
+        "sentinel",
+        "server",
+        "conf",
+        "config",
+        "etc",
+        "default",
+        "local",
+        "node",
+        "cluster",
+        "master",
+        "slave",
+    ];
+    let path = server.path();
+    let parts = [path.file_stem(), path.parent().and_then(Path::file_name)];
+    let words = parts.into_iter().flatten().map(|part| {
+        let part = part.to_string_lossy().to_ascii_lowercase();
+        let words = part.split(|c: char| !c.is_ascii_alphanumeric());
+        let specific = words
+            .filter(|word| !GENERIC_WORDS.contains(word) && !word.bytes().all(|byte| byte.is_ascii_digit()));
+        specific.collect::<Vec<_>>().join("-")
+    });
+    words.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| fallback.to_owned())
+}

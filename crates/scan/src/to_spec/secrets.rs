@@ -1,0 +1,123 @@
+//! Passwords in configuration files become references. Equal passwords get the same reference.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::LazyLock;
+
+use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_model::UnknownScope;
+use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
+use regex::Regex;
+
+use crate::ExistingServer;
+use crate::process::Environment;
+
+/// Maps each password found to the environment variable that replaces it.
+#[derive(Default)]
+pub struct ImportedSecrets {
+    /// Shows where each password comes from. Without it, all of them count as literals.
+    sources: Option<Sources>,
+    /// The variables of the server that is being read.
+    env: Environment,
+    /// Whether a script may edit that server's lines, so that a literal password may be a placeholder.
+    may_be_edited: bool,
+    variables: BTreeMap<Vec<u8>, Variable>,
+    /// The spans to redact.
+    pub spans: Vec<Span>,
+}
+
+struct Variable {
+    name: String,
+    /// False if we only have a placeholder for the password.
+    is_known: bool,
+}
+
+impl fmt::Debug for ImportedSecrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.names()).finish()
+    }
+}
+
+impl ImportedSecrets {
+    pub(crate) fn for_sources(self, sources: &Sources) -> Self {
+        ImportedSecrets { sources: Some(sources.clone()), spans: Vec::new(), ..self }
+    }
+
+    /// Sets the server that the following passwords belong to.
+    pub(super) fn begin_server(&mut self, server: &ExistingServer) {
+        self.env = server.env.clone();
+        self.may_be_edited = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
+    }
+
+    /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
+    pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
+        self.spans.push(span);
+        if !self.variables.contains_key(password) {
+            let variable = self.new_variable(&String::from_utf8_lossy(password), name, span);
+            self.variables.insert(password.to_vec(), variable);
+        }
+        let mut table = RawTable::default();
+        table.set("env", RawValue::Text(self.variables[password].name.clone()), span);
+        RawNode { value: RawValue::Table(table), span }
+    }
+
+    fn new_variable(&self, password: &str, fallback: &str, span: Span) -> Variable {
+        let is_known = self.sources.iter().all(|sources| !sources.mapped(span).has(Provenance::Unknown));
+        let own_name = if is_known {
+            self.sources.as_ref().and_then(|sources| variable_at(sources, span, password))
+        } else {
+            password.strip_prefix("${").and_then(|name| name.strip_suffix('}'))
+        };
+        // Of `REDIS_PASSWORD` and `REDIS_MASTER_PASSWORD`, the shorter name fits both uses.
+        let in_env = self
+            .env
+            .names_with_value(password)
+            .filter(|name| may_hold_secret(name))
+            .min_by_key(|name| (!name.contains("PASS"), name.len()));
+        let is_tainted =
+            |name: &str| self.sources.iter().any(|sources| sources.tainted_words.appear_in(name));
+        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name) && !is_tainted(name);
+        let base = own_name.into_iter().chain(in_env).chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
+        let taken = self.names();
+        let numbered = (2..usize::MAX).map(|number| format!("{base}_{number}"));
+        let name =
+            std::iter::once(base.to_owned()).chain(numbered).find(|name| !taken.contains(name.as_str()));
+        Variable { name: name.unwrap_or_default(), is_known: is_known && !self.may_be_edited }
+    }
+
+    pub fn names(&self) -> BTreeSet<&str> {
+        self.variables.values().map(|variable| variable.name.as_str()).collect()
+    }
+
+    /// Each variable with its password, if that is known: a placeholder only has a name.
+    pub fn variables(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        let known = self.variables.iter().filter(|(_, variable)| variable.is_known);
+        known.map(|(password, variable)| (variable.name.as_str(), password.as_slice()))
+    }
+
+    /// The password or placeholder that a reference replaces.
+    pub fn resolve(&self, reference: &SecretRef) -> Option<&[u8]> {
+        let SecretRef::Env(name) = reference else { return None };
+        self.variables
+            .iter()
+            .find(|(_, variable)| variable.name == *name)
+            .map(|(password, _)| password.as_slice())
+    }
+}
+
+/// The variable that a known password was expanded from, or is the default of.
+fn variable_at<'s>(sources: &'s Sources, span: Span, password: &str) -> Option<&'s str> {
+    static EXPANSION: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"^["'>]*\$+(?:(\w+)|\((\w+)\)|\{(\w+)[^}]*\})["']*$"#).expect("the pattern is valid")
+    });
+    static DEFAULT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"\$\{(\w+):?-["']?$"#).expect("the pattern is valid"));
+
+    let written = sources.resolve(span);
+    let before = || DEFAULT.captures(sources.slice(Span { start: 0, end: written.start, ..written }));
+    let name = EXPANSION.captures(sources.slice(written)).or_else(before)?.iter().flatten().last()?.as_str();
+    // A password can look like a variable.
+    (!password.contains(name)).then_some(name)
+}

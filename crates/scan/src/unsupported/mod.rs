@@ -1,0 +1,174 @@
+//! Formats that can define a server, but that we cannot read. They are reported, never guessed at.
+
+mod evidence;
+
+use std::path::Path;
+
+use cachewright_model::spec::secrets::mentions_secret;
+use cachewright_servers::text::{code_lines, shell};
+
+use super::format::{extension, file_name, first_word, indentation, yaml_key};
+use super::kind::is_directive;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+pub(crate) enum UnsupportedFormat {
+    #[strum(to_string = "Terraform other than ElastiCache resources")]
+    Terraform,
+    #[strum(to_string = "Helm charts")]
+    Chart,
+    #[strum(to_string = "Jinja templates")]
+    Jinja,
+    #[strum(to_string = "templates")]
+    Template,
+    #[strum(to_string = "scripts that no container or unit runs")]
+    Shell,
+    #[strum(to_string = "Helmfile releases")]
+    Helmfile,
+    #[strum(to_string = "Nomad jobs")]
+    Nomad,
+    #[strum(to_string = "Quadlet units")]
+    Quadlet,
+    #[strum(to_string = "CloudFormation templates and ECS tasks")]
+    Aws,
+    #[strum(to_string = "Jsonnet and CUE")]
+    Generator,
+}
+
+const TEMPLATE_TAGS: [&str; 3] = ["{{", "{%", "<%"];
+
+impl UnsupportedFormat {
+    pub(crate) fn from_name(path: &Path) -> Option<Self> {
+        Some(match extension(path) {
+            "tf" | "tfvars" | "tofu" => Self::Terraform,
+            "json" if file_name(path).ends_with(".tf.json") => Self::Terraform,
+            "yaml" if is_chart_metadata(path) => Self::Chart,
+            "yaml" | "yml" | "gotmpl" if file_name(path).starts_with("helmfile") => Self::Helmfile,
+            "nomad" => Self::Nomad,
+            "hcl" if file_name(path).ends_with(".nomad.hcl") => Self::Nomad,
+            "container" => Self::Quadlet,
+            "jsonnet" | "libsonnet" | "cue" => Self::Generator,
+            "j2" | "jinja" | "jinja2" => Self::Jinja,
+            "tpl" if templates_dir(path).is_some() && file_name(path).starts_with('_') => Self::Chart,
+            "erb" | "epp" | "tpl" | "tmpl" | "template" | "gotmpl" | "ctmpl" | "tftpl" => Self::Template,
+            "sh" | "bash" | "mk" => Self::Shell,
+            "" if ["makefile", "gnumakefile", "justfile"].contains(&&*file_name(path)) => Self::Shell,
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn detect(path: &Path, text: &str) -> Option<Self> {
+        Self::from_name(path).or_else(|| match extension(path) {
+            "json" | "yaml" | "yml" if is_aws_template(text) => Some(Self::Aws),
+            "toml" | "json" => None,
+            "yaml" | "yml" if is_chart_template(path, text) => Some(Self::Chart),
+            "yaml" | "yml" => (is_yaml_template(text) || is_compose_template(text)).then_some(Self::Template),
+            _ if text.starts_with("#!") && text.lines().next()?.contains("sh") => Some(Self::Shell),
+            _ => is_conf_template(text).then_some(Self::Template),
+        })
+    }
+
+    /// What a file in this format is a part of: its chart, its Terraform module, or only itself.
+    pub(crate) fn unit(self, path: &Path) -> &Path {
+        let unit = match self {
+            Self::Chart if !is_chart_metadata(path) => templates_dir(path).unwrap_or(path).parent(),
+            Self::Chart | Self::Terraform => path.parent(),
+            _ => Some(path),
+        };
+        unit.filter(|unit| !unit.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    }
+
+    /// How to get its servers checked.
+    pub(crate) fn help(self, path: &Path) -> String {
+        match self {
+            Self::Chart => {
+                // Without `./`, Helm could take the directory for an option or a remote chart.
+                let dir: std::path::PathBuf = Path::new(".").join(self.unit(path)).components().collect();
+                let dir = dir.to_string_lossy();
+                let dir = shell::quote(&dir).unwrap_or("DIR".into());
+                format!(
+                    "run `helm template {dir} | cachewright check -`, after `helm dependency build {dir}` if it has dependencies"
+                )
+            }
+            Self::Helmfile => "pipe the output of `helmfile template` to `cachewright check -`".to_owned(),
+            Self::Terraform | Self::Nomad | Self::Quadlet | Self::Aws => {
+                "check the running server with `cachewright analyze --url URL`".to_owned()
+            }
+            Self::Jinja | Self::Template => "render the template, and check the result".to_owned(),
+            Self::Generator => "pipe the manifests that it generates to `cachewright check -`".to_owned(),
+            Self::Shell => {
+                "check the container or unit that runs it, or pass the server's command line with `--argv`"
+                    .to_owned()
+            }
+        }
+    }
+}
+
+/// Helm 2 lists dependencies in a file of their own.
+fn is_chart_metadata(path: &Path) -> bool {
+    path.ends_with("Chart.yaml") || path.ends_with("requirements.yaml")
+}
+
+fn is_aws_template(text: &str) -> bool {
+    ["AWS::ElastiCache::", "AWS::ECS::", "\"containerDefinitions\""]
+        .iter()
+        .any(|marker| text.contains(marker))
+        && !text.contains("apiVersion")
+}
+
+fn templates_dir(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|dir| dir.ends_with("templates"))
+}
+
+fn is_chart_template(path: &Path, text: &str) -> bool {
+    let uses_helm = |line: &str| {
+        line.contains("{{")
+            && [".Values", ".Release", ".Chart", " include \""].iter().any(|word| line.contains(word))
+    };
+    templates_dir(path).is_some() && code_lines(text).any(uses_helm)
+}
+
+fn starts_with_tag(text: &str) -> bool {
+    TEMPLATE_TAGS.iter().any(|tag| text.trim_start().starts_with(tag))
+}
+
+/// Ignores tags inside scalars, which are data: a `ConfigMap` can hold another program's template.
+fn is_yaml_template(text: &str) -> bool {
+    if !TEMPLATE_TAGS.iter().any(|tag| text.contains(tag)) {
+        return false;
+    }
+    let (mut scalar_margin, mut is_block) = (usize::MAX, false);
+    code_lines(text).any(|line| {
+        if indentation(line) > scalar_margin {
+            return !is_block && line.trim_start().starts_with("{% if") && line.ends_with("%}");
+        }
+        let entry = line.trim_start_matches([' ', '-']);
+        let (margin, value) = match yaml_key(line).and(entry.split_once(':')) {
+            Some((_, value)) => (line.len() - entry.len(), value.trim()),
+            None => (indentation(line), entry),
+        };
+        scalar_margin = if value.is_empty() || value.starts_with('#') { usize::MAX } else { margin };
+        is_block = value.contains(['|', '>']);
+        starts_with_tag(value)
+    })
+}
+
+/// Whether a Compose file is valid YAML, but has a tag as the value of a server's option.
+fn is_compose_template(text: &str) -> bool {
+    let words = code_lines(text)
+        .flat_map(|line| line.split([' ', '"', '\'', ',']))
+        .filter(|word| !matches!(*word, "" | "-"));
+    let is_option = |word: &str| word == "-m" || word.strip_prefix("--").is_some_and(is_directive);
+    TEMPLATE_TAGS.iter().any(|tag| text.contains(tag))
+        && text.lines().any(|line| line.starts_with("services:"))
+        && words.clone().zip(words.skip(1)).any(|(name, value)| starts_with_tag(value) && is_option(name))
+}
+
+fn is_conf_template(text: &str) -> bool {
+    code_lines(text).filter(|line| indentation(line) == 0).any(|line| {
+        let is_setting =
+            || is_directive(first_word(line)) || first_word(line).len() == 2 && line.starts_with('-');
+        // A password can contain anything.
+        let has_tag = line.split([' ', '"']).any(starts_with_tag) && !mentions_secret(line);
+        starts_with_tag(line) || has_tag && is_setting()
+    })
+}

@@ -1,0 +1,279 @@
+//! A YAML tree whose scalars know where they were written. Aliases and merge keys are resolved.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Span, builtin};
+use granit_parser::{Event, Options, Parser, ScalarStyle, Tag};
+
+/// Limits a document with its aliases expanded, so that readers can walk it.
+const MAX_NODES: usize = 1_000_000;
+const MAX_DEPTH: usize = 100;
+/// Each one parses the file again.
+const MAX_REPAIRS: usize = 32;
+
+/// Cheap to clone. Indexing with a missing key gives null.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Yaml {
+    pub value: YamlValue,
+    /// A scalar with its quotes, or the first token of a collection.
+    pub span: Span,
+    /// A local tag without its `!`, such as Compose's `reset`.
+    pub tag: Option<Arc<str>>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) enum YamlValue {
+    #[default]
+    Null,
+    /// Numbers and booleans stay text.
+    Scalar(MappedText),
+    Sequence(Arc<[Yaml]>),
+    /// Keys are unique, and in the order of the file.
+    Mapping(Arc<[(MappedText, Yaml)]>),
+}
+
+/// The parser's own messages are not used, because they quote text that may be a password.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+pub(super) enum YamlError {
+    #[error("it is not valid YAML")]
+    Syntax(Span),
+    #[error("with its aliases expanded, it exceeds the limit of {MAX_NODES} values or {MAX_DEPTH} levels")]
+    TooLarge(Span),
+}
+
+impl Yaml {
+    /// Parses every document of a stream.
+    pub(super) fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
+        let (mut text, mut repairs) = (text.clone(), 0..MAX_REPAIRS);
+        loop {
+            match Self::parse_strictly(&text)? {
+                Ok(documents) => return Ok(documents),
+                Err(offset) => {
+                    let error = YamlError::Syntax(text.slice(offset..offset + 1).span());
+                    text = repairs.next().and_then(|_| repair(&text, offset)).ok_or(error)?;
+                }
+            }
+        }
+    }
+
+    /// The documents, or the offset of a syntax error.
+    fn parse_strictly(text: &MappedText) -> Result<Result<Vec<Yaml>, usize>, YamlError> {
+        let mut options = Options::default();
+        // As in the Go parser that Docker and Kubernetes use.
+        options.block_scalar_eof_without_line_feed = true;
+        let mut builder = TreeBuilder::default();
+        for event in Parser::new_from_str_with_options(text, options) {
+            let (event, position) = match event {
+                Ok(event) => event,
+                Err(error) => return Ok(Err(error.marker().byte_offset().unwrap_or_default())),
+            };
+            builder.handle(&event, &text.slice(position.byte_range().unwrap_or_default()))?;
+        }
+        Ok(Ok(builder.documents))
+    }
+
+    /// Like [`Self::parse`], but an error becomes a diagnostic.
+    pub(super) fn parse_or_report(text: &MappedText, diagnostics: &mut Diagnostics) -> Vec<Yaml> {
+        Self::parse(text).unwrap_or_else(|error| {
+            let (rule, span) = match error {
+                YamlError::Syntax(span) => (builtin::SYNTAX, span),
+                YamlError::TooLarge(span) => (builtin::PARTLY_CHECKED, span),
+            };
+            diagnostics.push(Diagnostic::new(rule, span, format!("cannot check this file: {error}")));
+            Vec::new()
+        })
+    }
+
+    /// Another value with the same span and tag.
+    pub(super) fn with_value(&self, value: YamlValue) -> Yaml {
+        Yaml { value, span: self.span, tag: self.tag.clone() }
+    }
+
+    /// Replaces every scalar except the keys.
+    pub(super) fn try_map_scalars<E>(
+        &self,
+        map: &impl Fn(&MappedText) -> Result<MappedText, E>,
+    ) -> Result<Yaml, E> {
+        let map_entry = |(key, value): &(MappedText, Yaml)| Ok((key.clone(), value.try_map_scalars(map)?));
+        Ok(self.with_value(match &self.value {
+            YamlValue::Null => YamlValue::Null,
+            YamlValue::Scalar(text) => YamlValue::Scalar(map(text)?),
+            YamlValue::Sequence(items) => YamlValue::Sequence(
+                items.iter().map(|item| item.try_map_scalars(map)).collect::<Result<_, E>>()?,
+            ),
+            YamlValue::Mapping(entries) => {
+                YamlValue::Mapping(entries.iter().map(map_entry).collect::<Result<_, E>>()?)
+            }
+        }))
+    }
+
+    /// With aliases expanded.
+    pub(super) fn node_count(&self) -> usize {
+        let children = self.items().iter().chain(self.entries().iter().map(|(_, value)| value));
+        1 + children.map(Yaml::node_count).sum::<usize>()
+    }
+
+    /// The value of `key`, where a scalar is short for a mapping with only this key.
+    pub(super) fn shorthand_for(&self, key: &str) -> &Yaml {
+        if self.text().is_some() { self } else { &self[key] }
+    }
+
+    /// The items of a sequence, or a scalar alone.
+    pub(super) fn one_or_many(&self) -> &[Yaml] {
+        if self.text().is_some() { std::slice::from_ref(self) } else { self.items() }
+    }
+
+    pub(super) fn is_null(&self) -> bool {
+        matches!(self.value, YamlValue::Null)
+    }
+
+    pub(super) fn text(&self) -> Option<&MappedText> {
+        if let YamlValue::Scalar(text) = &self.value { Some(text) } else { None }
+    }
+
+    pub(super) fn as_str(&self) -> Option<&str> {
+        self.text().map(MappedText::as_str)
+    }
+
+    /// Accepts the spellings of YAML 1.1.
+    pub(super) fn is_true(&self) -> bool {
+        self.as_str()
+            .is_some_and(|text| ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word)))
+    }
+
+    /// Empty unless it is a sequence.
+    pub(super) fn items(&self) -> &[Yaml] {
+        if let YamlValue::Sequence(items) = &self.value { items } else { &[] }
+    }
+
+    /// Empty unless it is a mapping.
+    pub(super) fn entries(&self) -> &[(MappedText, Yaml)] {
+        if let YamlValue::Mapping(entries) = &self.value { entries } else { &[] }
+    }
+}
+
+impl std::ops::Index<&str> for Yaml {
+    type Output = Yaml;
+
+    fn index(&self, key: &str) -> &Yaml {
+        static NULL: LazyLock<Yaml> = LazyLock::new(Yaml::default);
+        self.entries().iter().find(|(name, _)| name.as_str() == key).map_or(&NULL, |(_, value)| value)
+    }
+}
+
+/// Rewrites what is not YAML but is accepted by the Go parser: a comment without a space before it, and `[a, -]`.
+fn repair(text: &MappedText, offset: usize) -> Option<MappedText> {
+    let replacement = match text.as_bytes().get(offset..)? {
+        [b'#', ..] => " #",
+        [b'-', b',' | b']', ..] => "'-'",
+        _ => return None,
+    };
+    let replacement = text.slice(offset..offset + 1).with_text(replacement);
+    Some([text.slice(0..offset), replacement, text.slice(offset + 1..text.len())].into_iter().collect())
+}
+
+/// A node with its size and depth once aliases are expanded.
+#[derive(Clone, Default)]
+struct Subtree {
+    root: Yaml,
+    nodes: usize,
+    depth: usize,
+}
+
+#[derive(Default)]
+struct TreeBuilder {
+    documents: Vec<Yaml>,
+    anchors: BTreeMap<usize, Subtree>,
+    /// Each unfinished collection, with its anchor and children.
+    open: Vec<(Subtree, usize, Vec<Yaml>)>,
+}
+
+impl TreeBuilder {
+    fn handle(&mut self, event: &Event<'_>, written: &MappedText) -> Result<(), YamlError> {
+        let tag = event.tag().filter(|tag| tag.is_custom()).map(Tag::suffix).map(Arc::from);
+        let mut tree =
+            Subtree { root: Yaml { value: YamlValue::Null, span: written.span(), tag }, nodes: 1, depth: 1 };
+        let mut anchor = event.anchor_id().unwrap_or_default();
+        match event {
+            Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. }
+                if matches!(&**value, "" | "~" | "null" | "Null" | "NULL") => {}
+            Event::Scalar { value, .. } => tree.root.value = YamlValue::Scalar(written.align(value)),
+            Event::Alias { anchor_id, .. } => tree = self.anchors.get(anchor_id).cloned().unwrap_or(tree),
+            Event::SequenceStart { .. } | Event::MappingStart { .. } => {
+                self.open.push((tree, anchor, Vec::new()));
+                return Ok(());
+            }
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
+                let children;
+                (tree, anchor, children) = self.open.pop().unwrap_or_default();
+                tree.root.span = children.first().map_or(tree.root.span, |first| first.span);
+                tree.root.value = match event {
+                    Event::SequenceEnd { .. } => YamlValue::Sequence(children.into()),
+                    _ => mapping(&children),
+                };
+            }
+            _ => return Ok(()),
+        }
+        if anchor != 0 {
+            self.anchors.insert(anchor, tree.clone());
+        }
+        let Some((parent, _, siblings)) = self.open.last_mut() else {
+            self.documents.push(tree.root);
+            return Ok(());
+        };
+        (parent.nodes, parent.depth) = (parent.nodes + tree.nodes, parent.depth.max(tree.depth + 1));
+        siblings.push(tree.root);
+        if parent.nodes > MAX_NODES || parent.depth > MAX_DEPTH {
+            Err(YamlError::TooLarge(written.span()))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Pairs alternating keys and values. The last of duplicate keys wins, and `<<` adds the keys that are still missing.
+fn mapping(children: &[Yaml]) -> YamlValue {
+    let pairs = children.chunks_exact(2).filter_map(|pair| Some((pair[0].text()?, &pair[1])));
+    let (merges, mut entries): (Vec<_>, Vec<_>) = pairs.rev().partition(|(key, _)| key.as_str() == "<<");
+    let mut seen = std::collections::BTreeSet::new();
+    entries.retain(|(key, _)| seen.insert(key.as_str()));
+    entries.reverse();
+    let merged =
+        merges.iter().flat_map(|(_, value)| value.items().iter().chain([*value])).flat_map(Yaml::entries);
+    let merged = merged.filter(|(key, _)| seen.insert(key.as_str())).cloned();
+    YamlValue::Mapping(
+        entries.iter().map(|(key, value)| ((*key).clone(), (*value).clone())).chain(merged).collect(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use cachewright_diagnostic::Sources;
+
+    use super::*;
+
+    fn parse(text: &str) -> (Result<Vec<Yaml>, YamlError>, Sources) {
+        let mut sources = Sources::default();
+        let id = sources.add("a.yaml", text);
+        (Yaml::parse(&sources.mapped_source(id)), sources)
+    }
+
+    #[test]
+    fn merged_block_scalars_keep_their_location() {
+        let (documents, sources) =
+            parse("ä: &base\n  n: 1\n  conf: | # hz\n    hz 10\n\n      port 1\nb: {<<: *base, n: '2'}\n");
+        let merged = &documents.unwrap()[0]["b"];
+        assert_eq!(merged["n"].as_str(), Some("2"));
+        let conf = merged["conf"].text().unwrap();
+        let words =
+            conf.split_whitespace().map(|word| sources.locate(conf.slice_ref(word).span()).to_string());
+        assert_eq!(words.collect::<Vec<_>>(), ["a.yaml:4:5", "a.yaml:4:8", "a.yaml:6:7", "a.yaml:6:12"]);
+    }
+
+    #[test]
+    fn an_alias_bomb_reaches_a_named_limit() {
+        let levels: Vec<_> = (0..30).map(|n| format!("- &a{} [*a{n}, *a{n}]\n", n + 1)).collect();
+        assert!(matches!(parse(&format!("- &a0 x\n{}", levels.concat())).0, Err(YamlError::TooLarge(_))));
+    }
+}

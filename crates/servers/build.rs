@@ -1,0 +1,40 @@
+//! Prepares the catalog, which most commands read at their start: as JSON, because that parses much faster than TOML, and
+//! with an index, so that only the directives in use are parsed.
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::{env, fs};
+
+use serde_json::{Map, Value};
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let out_dir = PathBuf::from(env::var("OUT_DIR")?);
+    let (mut index, mut secrets) = (String::new(), Vec::new());
+    for file in ["acl", "commands", "directives", "memcached", "sentinel", "versions"] {
+        let path = format!("../../schemas/{file}.toml");
+        println!("cargo::rerun-if-changed={path}");
+        let table: Map<String, Value> =
+            toml::from_str(&fs::read_to_string(&path)?).unwrap_or_else(|error| panic!("{path}: {error}"));
+        fs::write(out_dir.join(format!("{file}.json")), serde_json::to_string(&table)?)?;
+        for (key, entry) in table.iter().filter(|_| ["directives", "sentinel"].contains(&file)) {
+            let names = names(key, entry);
+            if file == "directives" {
+                let json = Value::Object(Map::from_iter([(key.clone(), entry.clone())])).to_string();
+                writeln!(index, "({names:?}, {json:?}),", names = names.join(" "))?;
+            }
+            secrets.extend(names.into_iter().filter(|_| entry["secret"] == true).map(str::to_owned));
+        }
+    }
+    fs::write(out_dir.join("directives.rs"), format!("&[{index}]"))?;
+    fs::write(out_dir.join("secret_names.rs"), format!("&{secrets:?}"))?;
+    Ok(())
+}
+
+/// The names and aliases of an entry in all versions.
+fn names<'a>(key: &'a str, entry: &'a Value) -> Vec<&'a str> {
+    let states = entry["from"].as_object().into_iter().flat_map(Map::values).chain([entry]);
+    let others =
+        states.flat_map(|state| state["aliases"].as_array().into_iter().flatten().chain([&state["name"]]));
+    others.filter_map(Value::as_str).chain([key]).collect()
+}

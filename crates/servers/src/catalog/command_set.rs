@@ -1,0 +1,151 @@
+//! Bit sets of commands, for evaluating ACL rules.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+
+use super::acl::{self, CommandProperties, SubcommandRules};
+use super::versioned::Revision;
+use super::{Catalog, Version};
+
+/// A set of commands and subcommands, identified by their index in [`acl::commands`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CommandSet(Vec<u64>);
+
+impl CommandSet {
+    pub fn insert(&mut self, index: usize) {
+        if self.0.len() <= index / 64 {
+            self.0.resize(index / 64 + 1, 0);
+        }
+        self.0[index / 64] |= 1 << (index % 64);
+    }
+
+    pub fn remove(&mut self, index: usize) {
+        if let Some(word) = self.0.get_mut(index / 64) {
+            *word &= !(1 << (index % 64));
+        }
+    }
+
+    pub fn contains(&self, index: usize) -> bool {
+        self.0.get(index / 64).is_some_and(|word| word >> (index % 64) & 1 == 1)
+    }
+
+    /// Adds or removes all commands of another set.
+    pub fn insert_or_remove_all(&mut self, other: &CommandSet, present: bool) {
+        if present && self.0.len() < other.0.len() {
+            self.0.resize(other.0.len(), 0);
+        }
+        for (word, other) in self.0.iter_mut().zip(&other.0) {
+            *word = if present { *word | other } else { *word & !other };
+        }
+    }
+
+    pub fn is_superset(&self, other: &CommandSet) -> bool {
+        other.0.iter().enumerate().all(|(index, word)| word & !self.0.get(index).unwrap_or(&0) == 0)
+    }
+
+    /// Unlike `==`, this ignores trailing zero words.
+    pub fn has_same_commands(&self, other: &CommandSet) -> bool {
+        self.is_superset(other) && other.is_superset(self)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.iter().all(|word| *word == 0)
+    }
+
+    /// The indexes of its commands, in ascending order.
+    pub fn indexes(&self) -> impl Iterator<Item = usize> + '_ {
+        let bits = |(index, word): (usize, &u64)| {
+            let word = *word;
+            (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
+        };
+        self.0.iter().enumerate().flat_map(bits)
+    }
+}
+
+/// The commands of one version of an engine, as its ACL rules name them.
+#[derive(Debug)]
+pub struct VersionCommands {
+    /// Every command of the version, and every subcommand that it has.
+    pub all: CommandSet,
+    /// The commands that a category rule applies to, including their subcommands if the version has any.
+    pub categories: BTreeMap<&'static str, CommandSet>,
+    /// Whether subcommands are separate commands.
+    pub has_subcommands: bool,
+}
+
+type CommandCache = HashMap<(Catalog, Version), Arc<VersionCommands>>;
+
+impl VersionCommands {
+    /// Cached for the lifetime of the process.
+    pub fn for_version(catalog: Catalog, version: Version) -> Arc<Self> {
+        static CACHE: LazyLock<Mutex<CommandCache>> = LazyLock::new(Mutex::default);
+        // The map is valid even if another thread panicked.
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.entry((catalog, version)).or_insert_with(|| Arc::new(Self::build(catalog, version))).clone()
+    }
+
+    fn build(catalog: Catalog, version: Version) -> Self {
+        let known_only = acl::behaviour(catalog, version)
+            .is_some_and(|known| known.subcommands == SubcommandRules::KnownOnly);
+        let mut commands = VersionCommands {
+            all: CommandSet::default(),
+            categories: BTreeMap::new(),
+            has_subcommands: known_only,
+        };
+        let mut parent: Option<&Revision<CommandProperties>> = None;
+        for (index, command) in acl::commands(catalog).iter().enumerate() {
+            let Some(facts) = command.at(version) else { continue };
+            commands.all.insert(index);
+            // A rule for a category also applies to the subcommands of its commands. They follow each other.
+            let parent_name = command.name.split_once('|').map(|(name, _)| name).filter(|_| known_only);
+            if parent.map(|parent| parent.name) != parent_name {
+                parent = parent_name.and_then(|name| acl::command(catalog, name, None)?.at(version));
+            }
+            for category in facts.categories.iter().chain(parent.iter().flat_map(|parent| parent.categories))
+            {
+                commands.categories.entry(category).or_default().insert(index);
+            }
+        }
+        commands
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::Engine;
+
+    fn set(indexes: &[usize]) -> CommandSet {
+        let mut set = CommandSet::default();
+        for index in indexes {
+            set.insert(*index);
+        }
+        set
+    }
+
+    #[test]
+    fn sets_of_different_length_can_be_combined() {
+        let mut commands = set(&[1, 64]);
+        commands.insert_or_remove_all(&set(&[2, 300]), true);
+        assert_eq!(commands.indexes().collect::<Vec<_>>(), [1, 2, 64, 300]);
+        assert!(
+            commands.is_superset(&set(&[64, 300]))
+                && !commands.is_superset(&set(&[3]))
+                && !set(&[1]).is_superset(&commands)
+        );
+        commands.insert_or_remove_all(&set(&[1, 2, 64, 300, 900]), false);
+        assert!(commands.is_empty() && !commands.contains(900));
+        commands.remove(5000);
+    }
+
+    #[test]
+    fn categories_include_subcommands_if_they_are_separate() {
+        let is_admin = |version: &str, sub| {
+            let commands = VersionCommands::for_version(Engine::Redis.into(), version.parse().unwrap());
+            let index = acl::command_index(Engine::Redis, "config", Some(sub)).unwrap();
+            commands.categories["admin"].contains(index)
+        };
+        assert!(is_admin("7.0.15", "set"));
+        assert!(!is_admin("6.2.14", "set"));
+    }
+}

@@ -1,0 +1,69 @@
+//! The handle for all lookups: an engine, optionally with learned facts.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+
+use super::tables::Tables;
+use super::version::{Engine, Target};
+
+/// The facts about an engine: the built-in ones, optionally merged with those learned from a server. Converting from an
+/// `Engine` gives the built-in catalog; converting from a `Target` gives that target's catalog.
+#[derive(Clone, Copy)]
+pub struct Catalog {
+    engine: Engine,
+    pub(super) tables: &'static Tables,
+}
+
+impl Catalog {
+    pub(super) const fn new(engine: Engine, tables: &'static Tables) -> Self {
+        Catalog { engine, tables }
+    }
+
+    /// The length of a list that has room for the `index` of every directive.
+    pub fn directive_capacity(self) -> usize {
+        self.tables.directives.capacity()
+    }
+
+    pub const fn engine(self) -> Engine {
+        self.engine
+    }
+}
+
+impl From<Engine> for Catalog {
+    fn from(engine: Engine) -> Self {
+        Catalog { engine, tables: Tables::built_in(engine) }
+    }
+}
+
+impl From<Target> for Catalog {
+    fn from(target: Target) -> Self {
+        target.catalog
+    }
+}
+
+impl From<&Target> for Catalog {
+    fn from(target: &Target) -> Self {
+        target.catalog
+    }
+}
+
+impl PartialEq for Catalog {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::eq(self.tables, other.tables)
+    }
+}
+
+impl Eq for Catalog {}
+
+impl Hash for Catalog {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        std::ptr::hash(self.tables, state);
+    }
+}
+
+impl fmt::Debug for Catalog {
+    /// Leaves out the facts, because there are thousands.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Catalog({})", self.engine)
+    }
+}

@@ -1,0 +1,282 @@
+//! What well-known container images do before a server starts, and how to recognize them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+
+use super::{Engine, Version, VersionRange, supported_minors};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct ImageCatalog {
+    valkey_names: Vec<(String, String)>,
+    words: NameWords,
+    image: Vec<Image>,
+    scripts: BTreeMap<String, Vec<ScriptStep>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct NameWords {
+    forks: BTreeMap<String, String>,
+    roles: Vec<String>,
+    tools: Vec<String>,
+    variants: Vec<String>,
+    mirrors: Vec<String>,
+    rolling_tags: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Image {
+    pub source: String,
+    /// Repositories, without a registry.
+    pub names: Vec<String>,
+    #[serde(default)]
+    has_valkey_twin: bool,
+    pub engine: Engine,
+    /// The versions of tags that no longer move.
+    #[serde(default)]
+    tags: BTreeMap<String, String>,
+    /// Whether a tag only shares its minor version with the server.
+    #[serde(default)]
+    has_own_patch_numbers: bool,
+    pub entrypoint: Option<String>,
+    pub command: String,
+    pub working_dir: Option<PathBuf>,
+    /// Docker mounts an anonymous volume here.
+    pub volume: Option<PathBuf>,
+    /// Directives that are patched into the binary, so they apply with any command or file.
+    pub compiled_defaults: Option<String>,
+    pub modules_since: Option<Version>,
+    /// The image has no configuration files outside these paths.
+    #[serde(default)]
+    pub own_files: Vec<PathBuf>,
+    /// The file that its scripts write.
+    pub config_file: Option<PathBuf>,
+    /// The variable for options, where a `command` would bypass the image's scripts.
+    pub flags_variable: Option<String>,
+    pub password_variable: Option<String>,
+    /// The variables for the host and the password of its primary.
+    pub primary_variables: Option<(String, String)>,
+    /// Whether the file that `NAME_FILE` names overrides each variable `NAME`.
+    #[serde(default)]
+    pub reads_file_variables: bool,
+    /// Script names by the end of their path.
+    scripts: BTreeMap<PathBuf, String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct ScriptStep {
+    /// All must hold: `$NAME` (not empty), `$NAME = GLOB…`, `yes $NAME`, `exists PATH`, `since VERSION` or `not …`.
+    #[serde(default, rename = "if")]
+    pub conditions: Vec<String>,
+    #[serde(flatten)]
+    pub action: ScriptAction,
+}
+
+/// In `Args` and `Write`, `; ` separates items, and an item with an empty variable is left out. `$1`, `$@` and `$*` are
+/// the script's arguments.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ScriptAction {
+    /// Appends words to the command that the script ends with.
+    Args(String),
+    /// Appends a variable to that command, split at whitespace. Quotes have no meaning in it.
+    Flags(String),
+    Shift(usize),
+    /// Appends lines to [`Image::config_file`].
+    Write(String),
+    /// Writes a line for each item of a list in a variable. `$@` is the item, split at `#`.
+    WriteEach(String, String),
+    /// Replaces [`Image::config_file`] with this file.
+    Copy(PathBuf),
+    /// Sets the variables that are empty.
+    Defaults(BTreeMap<String, String>),
+    /// Sets a variable to something that is only known at run time.
+    Discover(String),
+    /// Exits if a variable is empty.
+    Require(String),
+    /// Changes settings in a way that is not described here, with the reason to show.
+    Unknown(String),
+    Call(String),
+}
+
+static CATALOG: LazyLock<ImageCatalog> = LazyLock::new(|| {
+    const TEXT: &str = include_str!("../../../../schemas/images.toml");
+    let parse = |text: &str| -> ImageCatalog {
+        toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
+    };
+    let mut catalog = parse(TEXT);
+    let twins =
+        parse(&catalog.valkey_names.iter().fold(TEXT.to_owned(), |text, (from, to)| text.replace(from, to)));
+    catalog.image.extend(twins.image.into_iter().filter(|image| image.has_valkey_twin));
+    catalog.scripts = twins.scripts.into_iter().chain(catalog.scripts).collect();
+    catalog
+});
+
+pub fn script(name: &str) -> &'static [ScriptStep] {
+    &CATALOG.scripts[name]
+}
+
+impl Image {
+    pub fn script_at(&self, path: &str) -> Option<&'static [ScriptStep]> {
+        self.scripts.iter().find(|(end, _)| Path::new(path).ends_with(end)).map(|(_, name)| script(name))
+    }
+}
+
+/// `[NAMESPACE/]NAME[:TAG][@DIGEST]`
+#[derive(Debug, Clone, Copy)]
+pub struct ImageReference<'a> {
+    /// The path segment before the name, which may be a registry.
+    namespace: Option<&'a str>,
+    pub name: &'a str,
+    /// Without a variant such as `-alpine`.
+    tag: &'a str,
+    has_digest: bool,
+}
+
+impl<'a> ImageReference<'a> {
+    pub fn parse(text: &'a str) -> Self {
+        let (text, has_digest) = text.split_once('@').map_or((text, false), |(text, _)| (text, true));
+        // A variable for the registry may include the slash, as in `${MIRROR}redis`.
+        let after_variable = text.strip_prefix("${").and_then(|text| Some(text.split_once('}')?.1));
+        let mut segments =
+            after_variable.filter(|rest| rest.starts_with(char::is_alphabetic)).unwrap_or(text).rsplit('/');
+        let last = segments.next().unwrap_or_default();
+        let (name, tag) = last.split_once(':').unwrap_or((last, "latest"));
+        ImageReference {
+            namespace: segments.next(),
+            name,
+            tag: tag.split('-').next().unwrap_or(tag),
+            has_digest,
+        }
+    }
+
+    pub fn image(self) -> Option<&'static Image> {
+        // A team's own build has its own tags, while a copy keeps the version.
+        let is_copy = |engine| self.is_in_private_registry() && self.supported_versions(engine).is_some();
+        CATALOG.image.iter().find(|image| {
+            image.names.iter().any(|name| match name.split_once('/') {
+                Some((namespace, name)) => (Some(namespace), name) == (self.namespace, self.name),
+                None => name == self.name && (self.is_official() || is_copy(image.engine)),
+            })
+        })
+    }
+
+    /// The image of this name in another namespace.
+    pub fn image_in(self, namespace: &'a str) -> Option<&'static Image> {
+        ImageReference { namespace: Some(namespace), ..self }.image()
+    }
+
+    fn is_official(self) -> bool {
+        self.namespace.is_none_or(|namespace| contains(&CATALOG.words.mirrors, namespace))
+    }
+
+    pub fn is_in_private_registry(self) -> bool {
+        !self.is_official() && self.namespace.is_some_and(|namespace| namespace.contains(['.', ':', '$']))
+    }
+
+    /// Whether it follows the newest release.
+    pub fn is_rolling(self) -> bool {
+        !self.has_digest && contains(&CATALOG.words.rolling_tags, self.tag)
+    }
+
+    /// The server versions that the tag of a known image stands for.
+    pub fn versions(self, image: &Image) -> Option<VersionRange> {
+        let versions = parse_tag(image.tags.get(self.tag).map_or(self.tag, String::as_str), image.engine)?;
+        let minor = VersionRange::minor(versions.first.major, versions.first.minor);
+        Some(if image.has_own_patch_numbers { minor } else { versions })
+    }
+
+    /// The versions in the tag of an unknown image. One that is named after its use, such as `acme/redis-cache`, is
+    /// often tagged with the version of the product that it belongs to.
+    pub fn custom_versions(self, engine: Engine) -> Option<VersionRange> {
+        let is_plain = |word| word == engine.name() || contains(&CATALOG.words.variants, word);
+        self.supported_versions(engine).filter(|_| words(self.name).all(is_plain))
+    }
+
+    /// The tag of any image, if it is a supported version of the engine.
+    fn supported_versions(self, engine: Engine) -> Option<VersionRange> {
+        let versions = parse_tag(self.tag.trim_start_matches('v'), engine)?;
+        supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first)).then_some(versions)
+    }
+}
+
+fn parse_tag(tag: &str, engine: Engine) -> Option<VersionRange> {
+    let Ok(major) = tag.parse() else { return tag.parse().ok() };
+    let newest = supported_minors(engine).iter().rfind(|minor| minor.range.first.major == major);
+    Some(newest.map_or(VersionRange::minor(major, 0), |minor| minor.range))
+}
+
+/// The kind of server that the name of an image, service or unit stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Product {
+    Engine(Engine),
+    /// A server with its own settings, by its title.
+    Fork(&'static str),
+}
+
+impl Product {
+    pub fn from_name(name: &str) -> Option<Self> {
+        let name = name.to_ascii_lowercase();
+        let engines = Engine::ALL.map(|engine| (engine.name(), Product::Engine(engine)));
+        let forks = CATALOG.words.forks.iter().map(|(name, title)| (name.as_str(), Product::Fork(title)));
+        engines.into_iter().chain(forks).find_map(|(word, product)| {
+            let (before, after) = name.rsplit_once(word)?;
+            (!is_tool_name(before) && words(after).all(|word| contains(&CATALOG.words.roles, word)))
+                .then_some(product)
+        })
+    }
+}
+
+/// Whether a name suggests a client of a server, such as `redis-backup`.
+pub fn is_tool_name(name: &str) -> bool {
+    words(name).any(|word| contains(&CATALOG.words.tools, word))
+}
+
+fn words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(|c: char| !c.is_ascii_alphabetic()).filter(|word| !word.is_empty())
+}
+
+fn contains(list: &[String], word: &str) -> bool {
+    list.iter().any(|other| other == word)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_script_exists() {
+        let calls = CATALOG.scripts.values().flatten().filter_map(|step| match &step.action {
+            ScriptAction::Call(name) => Some(name),
+            _ => None,
+        });
+        for name in CATALOG.image.iter().flat_map(|image| image.scripts.values()).chain(calls) {
+            assert!(CATALOG.scripts.contains_key(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn references_name_an_image_and_a_version() {
+        for (text, expected) in [
+            ("redis:6-alpine3.18", Some("redis 6.2")),
+            ("example.com/hub/library/redis:7.2.4@sha256:00", Some("redis 7.2.4")),
+            ("example.com:5000/redis:7", Some("redis 7.4")),
+            ("${MIRROR}valkey/valkey:8.0", Some("valkey/valkey 8.0")),
+            ("bitnamilegacy/valkey-cluster:8.1.3-debian-12-r3", Some("bitnami/valkey-cluster 8.1.3")),
+            ("redis/redis-stack:7.2.0-v10", Some("redis/redis-stack 7.2")),
+            ("example.com/redis:1.0", None),
+            ("acme/redis:7", None),
+        ] {
+            let reference = ImageReference::parse(text);
+            let found = reference
+                .image()
+                .map(|image| format!("{} {}", image.names[0], reference.versions(image).unwrap()));
+            assert_eq!(found.as_deref(), expected, "{text}");
+        }
+    }
+}

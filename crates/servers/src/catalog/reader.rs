@@ -1,0 +1,385 @@
+//! Reads the TOML files in `schemas/`, and expands `since`, `until` and `from` into one revision per version range.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde::de::Error as _;
+use serde::de::value::MapDeserializer;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Map, Value};
+
+use super::learned::FactChanges;
+use super::version::{Engine, Version};
+use super::versioned::{Revision, Versioned};
+
+/// An untyped table from a data file: a whole entry, or the fields that a version changes.
+pub type FactTable = Map<String, Value>;
+
+/// The few fields of an entry. They are borrowed for `'static`, so that typed facts can borrow their strings.
+#[derive(Clone, Default)]
+struct RawFields(Vec<(&'static str, &'static Value)>);
+
+impl RawFields {
+    fn get(&self, name: &str) -> Option<&'static Value> {
+        self.0.iter().find(|(field, _)| *field == name).map(|(_, value)| *value)
+    }
+
+    fn remove(&mut self, name: &str) -> Option<&'static Value> {
+        let index = self.0.iter().position(|(field, _)| *field == name)?;
+        Some(self.0.swap_remove(index).1)
+    }
+
+    /// Replaces the fields that both have.
+    fn extend(&mut self, other: &RawFields) {
+        self.0.retain(|(field, _)| other.get(field).is_none());
+        self.0.extend(&other.0);
+    }
+}
+
+/// An embedded data file, parsed on first use.
+pub(super) type DataFile = LazyLock<FactTable>;
+
+/// Parses the JSON that build.rs has made of `schemas/NAME.toml`, on first use.
+macro_rules! data_file {
+    ($name:literal) => {
+        std::sync::LazyLock::new(|| {
+            serde_json::from_str(include_str!(concat!(env!("OUT_DIR"), "/", $name, ".json")))
+                .expect("build.rs writes a table")
+        })
+    };
+}
+pub(super) use data_file;
+
+/// An invalid entry in built-in or learned data.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CatalogError {
+    pub name: String,
+    pub message: String,
+}
+
+impl From<CatalogError> for Vec<CatalogError> {
+    fn from(error: CatalogError) -> Self {
+        vec![error]
+    }
+}
+
+/// Facts about one release, which replace the built-in ones for a range of versions.
+#[derive(Clone, Copy)]
+pub(super) struct LearnedOverlay {
+    pub(super) release: Version,
+    pub(super) since: Version,
+    pub(super) until: Option<Version>,
+    pub(super) changes: &'static FactChanges,
+}
+
+/// The untyped fields of an entry in a range of versions.
+#[derive(Clone)]
+struct RawRevision {
+    since: Version,
+    until: Option<Version>,
+    fields: RawFields,
+}
+
+/// Reads one data file for one engine.
+pub(super) struct DataReader {
+    entries: &'static FactTable,
+    /// Top-level keys that were read separately, and that [`Self::entries`] skips.
+    consumed: Vec<&'static str>,
+    engine: Engine,
+    /// The first supported version of the engine.
+    first_supported_version: Version,
+    overlay: Option<LearnedOverlay>,
+}
+
+impl DataReader {
+    pub(super) fn new(entries: &'static FactTable, engine: Engine, first: Version) -> Self {
+        DataReader { entries, consumed: Vec::new(), engine, first_supported_version: first, overlay: None }
+    }
+
+    pub(super) fn with_overlay(self, overlay: Option<LearnedOverlay>) -> Self {
+        DataReader { overlay, ..self }
+    }
+
+    /// Reads a top-level value that is not an entry.
+    pub(super) fn read_value<T: Deserialize<'static>>(
+        &mut self,
+        name: &'static str,
+    ) -> Result<T, CatalogError> {
+        self.consumed.push(name);
+        let value = self.entries.get(name).unwrap_or(&Value::Null);
+        T::deserialize(value).map_err(|error| data_error(name, error))
+    }
+
+    /// Descends into a table.
+    pub(super) fn into_subtable(self, name: &str) -> Result<Self, CatalogError> {
+        let entries = table(name, self.entries.get(name).unwrap_or(&Value::Null))?;
+        Ok(DataReader { entries, consumed: Vec::new(), ..self })
+    }
+
+    /// Reads the revisions of a table that describes the engine as a whole.
+    pub(super) fn behaviour<F: Deserialize<'static>>(
+        &mut self,
+        name: &'static str,
+    ) -> Result<Vec<Revision<F>>, CatalogError> {
+        self.consumed.push(name);
+        let entry = table(name, self.entries.get(name).unwrap_or(&Value::Null))?;
+        decode_revisions(name, self.revisions(name, fields(entry))?)
+    }
+
+    /// Reads every entry that the engine has, sorted by name. `details` names the fields that are the same in all
+    /// versions.
+    pub(super) fn entries<D: Deserialize<'static>, F: Deserialize<'static>>(
+        &self,
+        details: &[&str],
+    ) -> Result<Vec<Versioned<D, F>>, Vec<CatalogError>> {
+        let (mut all, mut errors) = (Vec::new(), Vec::new());
+        let mut read = |name: &'static str, shared: RawFields, revisions: Vec<RawRevision>| {
+            if revisions.is_empty() {
+                return;
+            }
+            match build_entry(name, shared, revisions) {
+                Ok(entry) => all.push(entry),
+                Err(error) => errors.push(error),
+            }
+        };
+        let split_shared = |mut entry: RawFields| {
+            let is_shared = |field: &str| ["about", "owner", "secret", "from-spec"].contains(&field);
+            let shared =
+                entry.0.extract_if(.., |(field, _)| is_shared(field) || details.contains(field)).collect();
+            (RawFields(shared), entry)
+        };
+        let mut unmatched: BTreeMap<&String, &Option<FactTable>> =
+            self.overlay.iter().flat_map(|overlay| overlay.changes).collect();
+        for (name, value) in self.entries.iter().filter(|(name, _)| !self.consumed.contains(&name.as_str())) {
+            let entry = match value {
+                Value::Object(entry) => fields(entry),
+                // Shorthand for a command that all versions have: just its categories.
+                text => RawFields(vec![("categories", text)]),
+            };
+            let (mut shared, entry) = split_shared(entry);
+            let mut revisions = self.revisions(name, entry)?;
+            if let Some(overlay) = self.overlay
+                && let Some((learned_name, change)) =
+                    overlay.changes.get_key_value(overlay.name_in_release(name, &revisions))
+            {
+                unmatched.remove(learned_name);
+                let change = change.as_ref().map(|change| {
+                    let (shared_change, change) = split_shared(fields(change));
+                    shared.extend(&shared_change);
+                    change
+                });
+                overlay.apply(&mut revisions, change);
+            }
+            read(name, shared, revisions);
+        }
+        for (name, change) in unmatched {
+            if let (Some(change), Some(overlay)) = (change, self.overlay) {
+                let (shared, change) = split_shared(fields(change));
+                let mut revisions = Vec::new();
+                overlay.apply(&mut revisions, Some(change));
+                read(name, shared, revisions);
+            }
+        }
+        all.sort_by_key(|entry| entry.name);
+        if errors.is_empty() { Ok(all) } else { Err(errors) }
+    }
+
+    /// The revisions of an entry, oldest first; empty if the engine lacks it. Each `from` table changes the previous
+    /// revision.
+    fn revisions(&self, name: &str, mut entry: RawFields) -> Result<Vec<RawRevision>, CatalogError> {
+        let since = match entry.remove("since") {
+            None => vec![self.first_supported_version],
+            Some(since) => self.versions(name, since)?,
+        };
+        let until = match entry.remove("until") {
+            None => None,
+            Some(until) => self.versions(name, until)?.first().copied(),
+        };
+        let mut changes = BTreeMap::new();
+        if let Some(from) = entry.remove("from") {
+            for (version, change) in table(name, from)? {
+                let (version, change) = (self.version(name, version)?, table(name, change)?);
+                changes.extend(version.map(|version| (version, fields(change))));
+            }
+        }
+        let mut revisions = Vec::new();
+        let newest = since.last().copied();
+        for mut since in since {
+            // Several `since` versions mean a backport. Each but the newest only covers the rest of its own minor
+            // version, because the first releases of the next minor version may lack the change.
+            let next_minor = Version::new(since.major, since.minor + 1, 0);
+            let end = if Some(since) == newest { until } else { Some(next_minor) };
+            since = since.max(self.first_supported_version);
+            let mut revision = entry.clone();
+            for (version, change) in
+                changes.iter().filter(|(version, _)| end.is_none_or(|end| **version < end))
+            {
+                if *version > since {
+                    revisions.push(RawRevision { since, until: Some(*version), fields: revision.clone() });
+                    since = *version;
+                }
+                revision.extend(change);
+            }
+            if end.is_none_or(|end| since < end) {
+                revisions.push(RawRevision { since, until: end, fields: revision });
+            }
+        }
+        Ok(revisions)
+    }
+
+    /// The versions of this engine that a `since` or `until` names; a list may name several.
+    fn versions(&self, name: &str, value: &Value) -> Result<Vec<Version>, CatalogError> {
+        let texts = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let versions = texts.iter().map(|text| self.version(name, text.as_str().unwrap_or_default()));
+        versions.filter_map(Result::transpose).collect()
+    }
+
+    /// Parses `7.0.0` (any engine) or `valkey 8.0.0`. Returns `None` for a version of another engine.
+    fn version(&self, name: &str, text: &str) -> Result<Option<Version>, CatalogError> {
+        let (engine, version) = text.split_once(' ').unwrap_or((self.engine.name(), text));
+        let version = version
+            .parse()
+            .map_err(|_| data_error(name, format!("{text:?} is not a version with its patch")))?;
+        Ok((engine == self.engine.name()).then_some(version))
+    }
+}
+
+/// Builds an entry from its version-independent fields and its revisions.
+fn build_entry<D: Deserialize<'static>, F: Deserialize<'static>>(
+    name: &'static str,
+    mut shared: RawFields,
+    revisions: Vec<RawRevision>,
+) -> Result<Versioned<D, F>, CatalogError> {
+    let mut revisions = decode_revisions(name, revisions)?;
+    let newest = revisions.last().map_or(name, |facts| facts.name);
+    for facts in &mut revisions {
+        facts.renamed = (facts.name != newest).then_some(newest);
+    }
+    Ok(Versioned {
+        name: newest,
+        about: take(name, &mut shared, "about")?,
+        owner: take(name, &mut shared, "owner")?,
+        secret: take(name, &mut shared, "secret")?,
+        from_spec: take(name, &mut shared, "from-spec")?,
+        details: decode(name, shared)?,
+        revisions: revisions.leak(),
+    })
+}
+
+fn decode_revisions<F: Deserialize<'static>>(
+    name: &'static str,
+    revisions: Vec<RawRevision>,
+) -> Result<Vec<Revision<F>>, CatalogError> {
+    let read = |RawRevision { since, until, mut fields }: RawRevision| {
+        let current: Option<&'static str> = take(name, &mut fields, "name")?;
+        let aliases: Vec<&'static str> = take(name, &mut fields, "aliases")?;
+        if fields.get("kind").is_some_and(|kind| kind == "ignored") {
+            // CONFIG GET does not show ignored settings, so do not inherit the default.
+            fields.remove("default");
+        }
+        let (aliases, facts) = (aliases.leak(), decode(name, fields)?);
+        Ok(Revision { since, until, name: current.unwrap_or(name), renamed: None, aliases, facts })
+    };
+    revisions.into_iter().map(read).collect()
+}
+
+/// Removes and deserializes a field, or returns the type's default.
+fn take<T: Deserialize<'static> + Default>(
+    name: &str,
+    fields: &mut RawFields,
+    field: &str,
+) -> Result<T, CatalogError> {
+    let value = fields.remove(field).map(T::deserialize).transpose();
+    value.map(Option::unwrap_or_default).map_err(|error| data_error(name, error))
+}
+
+fn decode<T: Deserialize<'static>>(name: &str, fields: RawFields) -> Result<T, CatalogError> {
+    T::deserialize(MapDeserializer::new(fields.0.into_iter()))
+        .map_err(|error: serde_json::Error| data_error(name, error))
+}
+
+fn fields(entry: &'static FactTable) -> RawFields {
+    RawFields(entry.iter().map(|(name, value)| (name.as_str(), value)).collect())
+}
+
+fn table(name: &str, value: &'static Value) -> Result<&'static FactTable, CatalogError> {
+    value.as_object().ok_or_else(|| data_error(name, "it is not a table"))
+}
+
+pub(super) fn data_error(name: &str, message: impl std::fmt::Display) -> CatalogError {
+    CatalogError { name: name.to_owned(), message: message.to_string() }
+}
+
+impl LearnedOverlay {
+    /// The name of an entry in the overlay's release.
+    fn name_in_release<'n>(&self, entry: &'n str, revisions: &'n [RawRevision]) -> &'n str {
+        let current = revisions.iter().find(|revision| revision.covers(self.release));
+        current.and_then(|revision| revision.fields.get("name")?.as_str()).unwrap_or(entry)
+    }
+
+    /// Applies `change` to the overlay's version range. `None` removes the entry from that range.
+    fn apply(&self, revisions: &mut Vec<RawRevision>, change: Option<RawFields>) {
+        let before = revisions.iter().find(|revision| revision.covers(self.release)).cloned();
+        let end_or_max = |until: Option<Version>| until.unwrap_or(Version::new(u8::MAX, u8::MAX, u16::MAX));
+        let mut result = Vec::new();
+        for revision in revisions.drain(..) {
+            if revision.since < self.since {
+                let until = Some(end_or_max(revision.until).min(self.since));
+                result.push(RawRevision { until, ..revision.clone() });
+            }
+            if let Some(end) = self.until.filter(|end| *end < end_or_max(revision.until)) {
+                result.push(RawRevision { since: revision.since.max(end), ..revision });
+            }
+        }
+        result.extend(change.map(|change| {
+            let mut fields = before.map(|revision| revision.fields).unwrap_or_default();
+            fields.extend(&change);
+            RawRevision { since: self.since, until: self.until, fields }
+        }));
+        result.sort_by_key(|revision| revision.since);
+        *revisions = result;
+    }
+}
+
+impl RawRevision {
+    fn covers(&self, version: Version) -> bool {
+        self.since <= version && self.until.is_none_or(|until| version < until)
+    }
+}
+
+/// Deserializes a list and leaks it.
+pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<&'static [T], D::Error> {
+    Vec::deserialize(deserializer).map(|list| &*list.leak())
+}
+
+/// Deserializes a table of strings as pairs.
+pub(super) fn pairs<'de: 'static, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<&'static [(&'static str, &'static str)], D::Error> {
+    let table = BTreeMap::<&'static str, &'static str>::deserialize(deserializer)?;
+    Ok(table.into_iter().collect::<Vec<_>>().leak())
+}
+
+/// Deserializes a space-separated list.
+pub(super) fn words<'de: 'static, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<&'static [&'static str], D::Error> {
+    let text = <&'static str>::deserialize(deserializer)?;
+    Ok(text.split_whitespace().collect::<Vec<_>>().leak())
+}
+
+/// Deserializes an empty string as `None`, so that a `from` table can unset a field.
+pub(super) fn unless_empty<'de: 'static, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<&'static str>, D::Error> {
+    Ok(Some(<&'static str>::deserialize(deserializer)?).filter(|text| !text.is_empty()))
+}
+
+/// Deserializes a string with `FromStr`.
+pub(super) fn parsed<'de, D: Deserializer<'de>, T: std::str::FromStr<Err: std::fmt::Display>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    <&str>::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+}

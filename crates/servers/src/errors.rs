@@ -1,0 +1,60 @@
+//! Error replies and log lines of Redis, Valkey, Sentinel and memcached. Each has a page in `docs/errors/`, which ends with
+//! the messages that it explains.
+
+/// The names and texts of pages in a directory of `docs/`.
+#[macro_export]
+macro_rules! pages {
+    ($dir:literal: $($name:literal)*) => {
+        &[$(($name, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/", $dir, $name, ".md"))),)*]
+    };
+}
+
+pub const PAGES: &[(&str, &str)] = pages! { "errors/":
+    "ASK" "BUSY" "CLUSTERDOWN" "CROSSSLOT" "DENIED" "LOADING" "MASTERDOWN" "MISCONF" "MOVED" "NOAUTH" "NOPERM"
+    "NOREPLICAS" "NOSCRIPT" "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "WRONGTYPE" "address-in-use"
+    "bad-command-line-format" "config-not-writable" "connection-refused" "damaged-aof" "damaged-rdb" "delayed-fsync"
+    "failover-abort-no-good-slave" "failover-abort-not-elected" "failover-abort-slave-timeout"
+    "fatal-config-file-error" "max-clients" "no-such-master" "object-too-large" "out-of-memory-storing-object"
+    "output-buffer-limits" "overcommit-memory" "partial-resync" "rdb-format-version" "replica-cannot-authenticate"
+    "replica-cannot-connect" "resolve-hostnames" "rlimit-open-files" "run-as-root" "sdown" "security-attack"
+    "switch-master" "tilt" "tls-handshake" "unauthenticated"
+};
+
+/// The literal parts of the messages that a page explains.
+pub fn fragments(page: &str) -> impl Iterator<Item = &str> {
+    let block = page.rsplit_once("## Messages\n\n```text\n").map_or("", |(_, block)| block);
+    block.lines().take_while(|line| *line != "```")
+}
+
+/// The name and page for the longest fragment that a message contains as whole words.
+pub fn find(message: &str) -> Option<(&'static str, &'static str)> {
+    let is_word = |c: char| c.is_ascii_alphabetic();
+    let occurs = |fragment: &&str| {
+        message.match_indices(fragment).any(|(at, _)| {
+            let starts_inside = fragment.starts_with(is_word) && message[..at].ends_with(is_word);
+            let ends_inside =
+                fragment.ends_with(is_word) && message[at + fragment.len()..].starts_with(is_word);
+            !starts_inside && !ends_inside
+        })
+    };
+    let matches = PAGES
+        .iter()
+        .filter_map(|entry| Some((fragments(entry.1).filter(occurs).map(str::len).max()?, *entry)));
+    matches.max_by_key(|(length, _)| *length).map(|(_, entry)| entry)
+}
+
+/// A message suffix that points to the error's page.
+pub fn explain_hint(name: &str) -> String {
+    format!("; see `cachewright explain {name}`")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn errors_are_found_by_their_messages() {
+        let name = |text| super::find(text).map(|(name, _)| name);
+        assert_eq!(name("(error) MOVED 3999 10.0.0.1:6381"), Some("MOVED"));
+        assert_eq!(name("ERR max number of clients reached"), Some("max-clients"));
+        assert_eq!(name("BUSYKEY Target key name already exists"), None);
+    }
+}

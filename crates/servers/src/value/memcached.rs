@@ -1,0 +1,287 @@
+//! Values of memcached's options, read like `main` in memcached.c and `storage_read_config` in storage.c (1.6.18 to
+//! 1.6.45). [`super::memcached_rules`] checks what depends on other options.
+
+use super::atoi::{is_number_end, read_atoi, read_strtol, read_strtoul, strtod};
+use super::cnum::{strtoll, until_nul};
+use super::context::ParseOutcome;
+use super::error::{FailureStage, Misread, ValueError};
+use super::validate::{Validation, validate_per_version};
+use super::value::Value;
+use crate::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
+use crate::catalog::{Target, Version};
+
+/// The first version that skips whitespace before the value of a flag (`main` of memcached.c).
+const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
+
+/// The first version that checks the sizes of storage files (storage.c).
+pub(super) const CHECKS_EXTSTORE_SIZE_SINCE: Version = Version::new(1, 6, 21);
+
+/// The first version with buckets other than `default` (storage.c).
+const EXTSTORE_BUCKETS_SINCE: Version = Version::new(1, 6, 25);
+
+/// The most repetitions that we accept for a counter such as `-v`.
+const MAX_COUNTER: i64 = 100;
+
+/// Validates an option, given with or without a value, for every version of the target. The canonical value is a string
+/// that would be read the same way again: sizes in bytes, words and paths as written, empty for switches.
+pub fn validate_option(option: &MemcachedOption, value: Option<&str>, target: &Target) -> Validation {
+    validate_per_version(
+        option,
+        target,
+        &[TRIMS_VALUES_SINCE, CHECKS_EXTSTORE_SIZE_SINCE, EXTSTORE_BUCKETS_SINCE],
+        |facts, version| {
+            let facts = facts.ok_or(ValueError::NotInThisVersion { stage: FailureStage::Parse })?;
+            read(option, facts, value, target, version)
+        },
+    )
+}
+
+fn read(
+    option: &MemcachedOption,
+    facts: &OptionFacts,
+    value: Option<&str>,
+    target: &Target,
+    version: Version,
+) -> Result<ParseOutcome, ValueError> {
+    if let Some(feature) = facts.build.filter(|feature| !feature.is_enabled_in(target.build)) {
+        return Err(ValueError::NeedsMemcachedFeature(feature));
+    }
+    let text = match (value, facts.takes_value()) {
+        (None, false) if facts.value == OptionValue::Counter => "1",
+        (None, false) => "",
+        (Some(text), true) => text,
+        (None, true) => match facts.without_value {
+            Some(text) => text,
+            None => return Err(arity("one value", 0)),
+        },
+        // A counter such as `verbose` is given as its number of repetitions.
+        (Some(text), false) if facts.value == OptionValue::Counter => text,
+        (Some(_), false) => return Err(arity("no value", 1)),
+    };
+    let flag = matches!(option.syntax, OptionSyntax::Flag { .. });
+    let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
+    let (canonical, misread) = match facts.value {
+        OptionValue::PathAndSize => read_ext_path(text, version)?,
+        kind => read_kind(kind, text)?,
+    };
+    Ok(ParseOutcome::new(Value::Text(canonical.into_bytes()), misread))
+}
+
+fn arity(wanted: &'static str, got: usize) -> ValueError {
+    ValueError::WrongArity { wanted, got, stage: FailureStage::Parse }
+}
+
+/// The canonical text, and how it differs from the written one.
+fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>), ValueError> {
+    let bytes = text.as_bytes();
+    let to_text = |(number, misread): (i64, Option<Misread>)| (number.to_string(), misread);
+    match kind {
+        OptionValue::Switch | OptionValue::Action { .. } => Ok((String::new(), None)),
+        OptionValue::Ignored { .. } => Ok((text.to_owned(), Some(Misread::Ignored))),
+        OptionValue::Atoi(numeric) => {
+            read_atoi(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
+        }
+        OptionValue::Strtol(numeric) => {
+            read_strtol(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
+        }
+        OptionValue::Strtoul(numeric) => {
+            read_strtoul(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
+        }
+        OptionValue::Counter => {
+            let number = strtoll(bytes, 10);
+            if number.has_digits && number.rest.is_empty() && (0..=MAX_COUNTER).contains(&number.value) {
+                Ok((number.value.to_string(), None))
+            } else {
+                Err(ValueError::OutOfRange { min: 0, max: MAX_COUNTER.into(), octal: false })
+            }
+        }
+        OptionValue::Atof { above, max } => {
+            let (number, rest) = strtod(bytes).unwrap_or((0.0, bytes));
+            check_bounds(number, above, max)?;
+            let consumed = text[..text.len() - rest.len()].trim().to_owned();
+            let consumed = if consumed.is_empty() { "0".to_owned() } else { consumed };
+            Ok((consumed, (!rest.is_empty()).then_some(Misread::NotNumeric)))
+        }
+        OptionValue::Strtod { above, max } => {
+            let (number, rest) =
+                strtod(bytes).filter(|(_, rest)| is_number_end(rest)).ok_or(ValueError::NotAFloat)?;
+            check_bounds(number, above, max)?;
+            let garbage = rest.iter().any(|byte| !byte.is_ascii_whitespace());
+            let consumed = text[..text.len() - rest.len()].trim().to_owned();
+            Ok((consumed, garbage.then_some(Misread::NotNumeric)))
+        }
+        OptionValue::Octal => {
+            let number = strtoll(bytes, 8);
+            let garbage = !number.has_digits || !number.rest.is_empty();
+            Ok((format!("{:o}", number.truncate_to_i32()), garbage.then_some(Misread::NotNumeric)))
+        }
+        OptionValue::Size(numeric) => read_size(numeric, text),
+        OptionValue::Char => match text.chars().next() {
+            None => Err(ValueError::Empty),
+            Some(first) => {
+                let has_more = text.chars().count() > 1;
+                Ok((first.to_string(), has_more.then_some(Misread::NotNumeric)))
+            }
+        },
+        OptionValue::Word(words) if words.contains(&text) => Ok((text.to_owned(), None)),
+        OptionValue::Word(words) => Err(ValueError::NotInEnum { words: words.to_vec() }),
+        OptionValue::List { .. } | OptionValue::PathAndSize | OptionValue::Path | OptionValue::Text => {
+            Ok((text.to_owned(), None))
+        }
+    }
+}
+
+fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(), ValueError> {
+    // With NaN as the growth factor, the server crashes (SIGFPE, measured on 1.6.18).
+    let low = above.is_some_and(|above| number <= above || (above >= 1.0 && number.is_nan()));
+    let high = max.is_some_and(|max| number > max);
+    if !low && !high {
+        return Ok(());
+    }
+    Err(ValueError::FloatOutOfRange(match (above, max) {
+        (Some(above), Some(max)) => format!("above {above} and at most {max}"),
+        (Some(above), None) => format!("above {above}"),
+        (None, max) => format!("at most {}", max.unwrap_or(f64::INFINITY)),
+    }))
+}
+
+/// Parses a size with `atoi` and an optional `k` or `m` suffix. The multiplication wraps at 32 bits.
+fn read_size(
+    numeric: crate::catalog::NumericRange,
+    text: &str,
+) -> Result<(String, Option<Misread>), ValueError> {
+    let (digits, factor) = match text.as_bytes() {
+        [digits @ .., b'k' | b'K'] => (digits, 1024_i32),
+        [digits @ .., b'm' | b'M'] => (digits, 1024 * 1024),
+        whole => (whole, 1),
+    };
+    let unbounded =
+        crate::catalog::NumericRange { min: i32::MIN.into(), max: i32::MAX.into(), unit: numeric.unit };
+    let (number, misread) = read_atoi(unbounded, digits)?;
+    let bytes = number.wrapping_mul(factor);
+    let misread = misread.or(number.checked_mul(factor).is_none().then_some(Misread::TruncatedTo32Bits));
+    if i128::from(bytes) < numeric.min || i128::from(bytes) > numeric.max {
+        return Err(ValueError::OutOfRange { min: numeric.min, max: numeric.max, octal: false });
+    }
+    Ok((bytes.to_string(), misread))
+}
+
+/// Parses the value of `ext_path`, `FILE:SIZE[:BUCKET]`, like memcached's `storage_conf_parse`.
+fn read_ext_path(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
+    let buckets: &[&str] = if version < EXTSTORE_BUCKETS_SINCE {
+        &["default"]
+    } else {
+        &["compact", "lowttl", "chunked", "default", "coldcompact", "old"]
+    };
+    let mut parts = text.split(':').filter(|part| !part.is_empty());
+    let (Some(_), Some(size)) = (parts.next(), parts.next()) else { return Err(ValueError::BadExtstorePath) };
+    if parts.next().is_some_and(|bucket| !buckets.contains(&bucket)) {
+        return Err(ValueError::BadExtstorePath);
+    }
+    let (digits, unit) = size.split_at(size.len() - size.chars().next_back().map_or(0, char::len_utf8));
+    let number = strtoll(digits.as_bytes(), 10);
+    let known = matches!(unit.to_ascii_lowercase().as_str(), "m" | "g" | "t" | "p");
+    if !known || number.truncate_to_i32() <= 0 {
+        // Older versions accept a file with size 0.
+        let accepted = Ok((text.to_owned(), Some(Misread::NotNumeric)));
+        return if version < CHECKS_EXTSTORE_SIZE_SINCE {
+            accepted
+        } else {
+            Err(ValueError::BadExtstorePath)
+        };
+    }
+    let garbage = !number.rest.is_empty() || parts.next().is_some();
+    Ok((text.to_owned(), garbage.then_some(Misread::NotNumeric)))
+}
+
+/// The size of a storage file in bytes, as read by [`read_ext_path`].
+pub(super) fn extstore_file_bytes(text: &str) -> u64 {
+    let Some(size) = text.split(':').filter(|part| !part.is_empty()).nth(1) else { return 0 };
+    let number = u64::try_from(strtoll(until_nul(size.as_bytes()), 10).truncate_to_i32()).unwrap_or(0);
+    let shift = match size.bytes().next_back().map(|unit| unit.to_ascii_lowercase()) {
+        Some(b'm') => 20,
+        Some(b'g') => 30,
+        Some(b't') => 40,
+        _ => 50,
+    };
+    number.wrapping_mul(1 << shift)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::memcached::option;
+    use crate::catalog::{Build, Engine, Modules};
+    use crate::value::Verdict;
+
+    fn validated(name: &str, value: Option<&str>, versions: &str) -> Validation {
+        let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
+        let target = Target::new(Engine::Memcached, versions.parse().unwrap(), build);
+        validate_option(option(name).unwrap(), value, &target)
+    }
+
+    fn canonical(name: &str, value: &str) -> Option<String> {
+        validated(name, Some(value), "1.6.18").value().map(ToString::to_string)
+    }
+
+    #[test]
+    fn sizes_only_support_k_and_m() {
+        for (text, bytes) in [("2m", Some("2097152")), ("512K", Some("524288")), ("1048576", Some("1048576"))]
+        {
+            assert_eq!(canonical("max-item-size", text).as_deref(), bytes);
+        }
+        for text in ["1g", "", "m", "1023", "2g", "-1m", "2048m"] {
+            assert_eq!(canonical("max-item-size", text), None, "{text}");
+        }
+        let half = validated("max-item-size", Some("1.5m"), "1.6.18");
+        assert_eq!(
+            (half.verdict, half.value().unwrap().to_string().as_str()),
+            (Verdict::Reinterpreted, "1048576")
+        );
+    }
+
+    #[test]
+    fn numbers_words_switches() {
+        assert_eq!(validated("memory-limit", Some("1g"), "1.6").verdict, Verdict::Reinterpreted);
+        assert_eq!(validated("conn-limit", Some("0"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("protocol", Some("ASCII"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("disable-cas", None, "1.6").verdict, Verdict::Accepted);
+        assert_eq!(validated("disable-cas", Some("yes"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("hashpower", None, "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("slab_automove", None, "1.6").value().unwrap().to_string(), "1");
+        assert_eq!(validated("slab-growth-factor", Some("1.0"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(canonical("slab-growth-factor", "1.5x").as_deref(), Some("1.5"));
+        assert_eq!(canonical("unix-mask", "0750").as_deref(), Some("750"));
+        assert_eq!(
+            validated("proxy_config", Some("x"), "1.6.38").rejection().unwrap().1.to_string(),
+            "the build lacks the proxy"
+        );
+    }
+
+    #[test]
+    fn patches_of_a_range_may_differ() {
+        assert_eq!(validated("meta_response_old", None, "1.6.17").verdict, Verdict::Accepted);
+        assert_eq!(validated("meta_response_old", None, "1.6.18").verdict, Verdict::Rejected);
+        let minor = validated("napi-ids", Some("2"), "1.6");
+        assert_eq!(minor.rejection().unwrap().0.last, Version::new(1, 6, 8));
+        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.18").verdict, Verdict::Accepted);
+        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Rejected);
+    }
+
+    #[test]
+    fn storage_is_a_file_and_a_size() {
+        for (text, is_valid) in [
+            ("/d/e:64m", true),
+            ("/d/e:1G:default", true),
+            ("/d/e", false),
+            ("/d/e:64", false),
+            ("/d/e:m", false),
+            ("/d/e:1k", false),
+            ("/d/e:1g:other", false),
+            ("", false),
+        ] {
+            assert_eq!((validated("ext_path", Some(text), "1.6.21").value().is_some()), is_valid, "{text}");
+        }
+        assert_eq!(extstore_file_bytes("/d/e:2G:old"), 2 << 30);
+    }
+}

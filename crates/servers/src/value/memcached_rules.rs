@@ -1,0 +1,271 @@
+//! What memcached checks when it has read all its options (`main` in memcached.c, `storage_check_config` in
+//! storage.c): conflicts, requirements, and numbers that depend on each other.
+
+use super::cnum::strtoll;
+use super::memcached::{CHECKS_EXTSTORE_SIZE_SINCE, extstore_file_bytes};
+use crate::catalog::memcached::{OptionFacts, option};
+use crate::catalog::{ValueUnit, Version, memcached};
+
+/// The prefix of an address in `listen` that turns TLS off there (`server_sockets`).
+pub const NO_TLS_PREFIX: &str = "notls:";
+
+/// The first version that no longer reads `worker_logbuf_size` as `slab_sizes` too.
+const LOGBUF_FIXED_SINCE: Version = Version::new(1, 6, 40);
+
+/// A combination of options with which the server does not start.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct OptionConflict {
+    /// The options involved, the most likely culprit first. Missing ones have their default.
+    pub options: Vec<&'static str>,
+    pub message: String,
+}
+
+/// The options of one server: names with canonical values.
+struct OptionSet<'a> {
+    options: &'a [(&'a str, &'a str)],
+    version: Version,
+}
+
+impl OptionSet<'_> {
+    fn has(&self, name: &str) -> bool {
+        self.options.iter().any(|(other, _)| *other == name)
+    }
+
+    fn value(&self, name: &str) -> Option<&str> {
+        self.options.iter().rev().find(|(other, _)| *other == name).map(|(_, value)| *value)
+    }
+
+    fn facts(&self, name: &str) -> Option<&'static OptionFacts> {
+        option(name)?.at(self.version)
+    }
+
+    /// The value as a number, or the default.
+    fn number(&self, name: &str) -> i64 {
+        let default = self.facts(name).and_then(|facts| facts.default).unwrap_or("0");
+        strtoll(self.value(name).unwrap_or(default).as_bytes(), 10).value
+    }
+}
+
+/// Finds conflicts between options that are valid on their own. Values are canonical
+/// ([`validate_option`](super::validate_option)).
+pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<OptionConflict> {
+    let set = OptionSet { options, version };
+    let mut conflicts = Vec::new();
+    check_catalog_constraints(&set, &mut conflicts);
+    check_item_size(&set, &mut conflicts);
+    check_slab_sizes(&set, &mut conflicts);
+    check_extstore(&set, &mut conflicts);
+    if set.number("napi-ids") > set.number("threads") {
+        conflicts.push(conflict(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
+    }
+    for name in ["max-reqs-per-event", "slab-min-size"] {
+        if set.number(name) == 0 {
+            conflicts.push(conflict(&[name], format!("`{name}` must not be 0")));
+        }
+    }
+    let threads = set.number("threads").try_into().unwrap_or(1);
+    let item_lock_power = crate::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
+    if set.has("hashpower") && set.number("hashpower") <= item_lock_power.into() {
+        let message =
+            format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
+        conflicts.push(conflict(&["hashpower", "threads"], message));
+    }
+    let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));
+    let max_percent = i64::from(memcached::limits().hot_and_warm_percent);
+    if hot + warm > max_percent {
+        let message = format!(
+            "`hot_lru_pct` and `warm_lru_pct` add up to {}, but must not exceed {max_percent}",
+            hot + warm
+        );
+        conflicts.push(conflict(&["hot_lru_pct", "warm_lru_pct"], message));
+    }
+    if set.has("temporary_ttl") && set.has("no_modern") && !set.has("lru_maintainer") {
+        let message = "`temporary_ttl` needs the maintainer, which `no_modern` turns off".to_owned();
+        conflicts.push(conflict(&["temporary_ttl", "no_modern"], message));
+    }
+    if set.has("enable-ssl") && set.value("port") == Some("0") {
+        conflicts.push(conflict(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
+    }
+    let is_plaintext = |address: &str| address.starts_with(NO_TLS_PREFIX);
+    if !set.has("enable-ssl")
+        && set.value("listen").is_some_and(|list| list.split([',', ';']).any(is_plaintext))
+    {
+        let message = format!("`{NO_TLS_PREFIX}` in `listen` needs `enable-ssl`");
+        conflicts.push(conflict(&["listen"], message));
+    }
+    conflicts
+}
+
+fn conflict(options: &[&'static str], message: String) -> OptionConflict {
+    OptionConflict { options: options.to_vec(), message }
+}
+
+/// Conflicts, requirements and forced values from the catalog.
+fn check_catalog_constraints(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+    for known in memcached::options() {
+        let Some(facts) = known.at(set.version).filter(|_| set.has(known.name)) else { continue };
+        for other in facts.conflicts {
+            let off = *other == "udp-port" && set.number(other) == 0;
+            let off = off || (known.name == "udp-port" && set.number(known.name) == 0);
+            // Report each pair once, although both options may list it.
+            let reported =
+                conflicts.iter().any(|p| p.options.contains(&known.name) && p.options.contains(other));
+            if set.has(other) && !off && !reported {
+                let message = format!("`{}` and `{other}` cannot be used together", known.name);
+                conflicts.push(conflict(&[known.name, other], message));
+            }
+        }
+        for other in facts.requires.iter().filter(|other| !set.has(other)) {
+            conflicts.push(conflict(&[known.name], format!("`{}` needs `{other}`", known.name)));
+        }
+        for (other, word) in facts.forces {
+            if set.value(other).is_some_and(|value| value != *word) {
+                let message = format!("`{}` needs `{other} = \"{word}\"`", known.name);
+                conflicts.push(conflict(&[known.name, other], message));
+            }
+        }
+    }
+}
+
+/// The largest slab chunk in bytes, before comparing it with the item size.
+fn chunk_max(set: &OptionSet<'_>, item_bytes: i64) -> i64 {
+    if set.has("slab_chunk_max") {
+        let number = set.number("slab_chunk_max");
+        let kilobytes = set.facts("slab_chunk_max").is_some_and(|facts| {
+            matches!(facts.value, memcached::OptionValue::Strtol(numeric) if numeric.unit == ValueUnit::Kilobytes)
+        });
+        return if kilobytes { number * 1024 } else { number };
+    }
+    let whole_page = set.has("no_chunked_items") || set.has("no_modern");
+    if whole_page && item_bytes <= slab_page_bytes() { slab_page_bytes() } else { slab_page_bytes() / 2 }
+}
+
+fn check_item_size(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
+    let memory = i128::from(set.number("memory-limit")) * 1024 * 1024;
+    // A negative number of megabytes becomes a huge one.
+    if memory >= 0 && i128::from(item_bytes) > memory / i128::from(memcached::limits().item_share) {
+        let message = format!(
+            "`max-item-size` ({item_bytes} bytes) must not exceed half of `memory-limit` ({memory} bytes)"
+        );
+        conflicts.push(conflict(&["max-item-size", "memory-limit"], message));
+        return;
+    }
+    let chunk = chunk_max(set, item_bytes);
+    let both: &[&'static str] = &["max-item-size", "slab_chunk_max"];
+    if chunk > item_bytes {
+        let message =
+            format!("`max-item-size` ({item_bytes} bytes) must be at least `slab_chunk_max` ({chunk} bytes)");
+        conflicts.push(conflict(both, message));
+    } else if chunk == 0 || item_bytes % chunk != 0 {
+        let message = format!(
+            "`max-item-size` ({item_bytes} bytes) must be a multiple of `slab_chunk_max` ({chunk} bytes)"
+        );
+        conflicts.push(conflict(both, message));
+    } else if slab_page_bytes() % chunk != 0 {
+        let message =
+            format!("`slab_chunk_max` ({chunk} bytes) must divide a page of {} bytes", slab_page_bytes());
+        conflicts.push(conflict(&["slab_chunk_max"], message));
+    }
+}
+
+/// Up to 62 sizes between `slab-min-size` and `slab_chunk_max`, each more than 8 bytes larger than the one before.
+fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+    const MIN_GAP: i64 = 8;
+    const MAX_SIZES: usize = 62;
+    // Before 1.6.40, the `worker_logbuf_size` case falls through to `slab_sizes` (memcached.c).
+    let fallthrough = set.value("worker_logbuf_size").filter(|_| set.version < LOGBUF_FIXED_SINCE);
+    let name = if set.has("slab_sizes") { "slab_sizes" } else { "worker_logbuf_size" };
+    let Some(text) = set.value("slab_sizes").or(fallthrough) else { return };
+    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
+    let (min, max) = (set.number("slab-min-size"), chunk_max(set, item_bytes));
+    let sizes: Option<Vec<i64>> = text
+        .split('-')
+        .filter(|part| !part.is_empty())
+        .map(|part| {
+            let number = strtoll(part.as_bytes(), 10);
+            (number.has_digits && super::atoi::is_number_end(number.rest)).then_some(number.value)
+        })
+        .collect();
+    let is_ascending = |sizes: &[i64]| sizes.windows(2).all(|pair| pair[1] > pair[0] + MIN_GAP);
+    let is_valid = sizes.is_some_and(|sizes| {
+        !text.is_empty()
+            && sizes.len() <= MAX_SIZES
+            && sizes.iter().all(|size| (min..=max).contains(size) && *size > MIN_GAP)
+            && is_ascending(&sizes)
+    });
+    if !is_valid {
+        let message = format!(
+            "`{name}` must have at most {MAX_SIZES} sizes from {min} to {max}, each more than {MIN_GAP} bytes larger than the one before"
+        );
+        conflicts.push(conflict(&[name], message));
+    }
+}
+
+fn check_extstore(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
+    let Some(text) = set.value("ext_path") else { return };
+    let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };
+    let buffer = set.number("ext_wbuf_size") * 1024 * 1024;
+    if item_bytes > buffer {
+        let message =
+            format!("`max-item-size` ({item_bytes} bytes) must not exceed `ext_wbuf_size` ({buffer} bytes)");
+        conflicts.push(conflict(&["max-item-size", "ext_wbuf_size"], message));
+    }
+    let page = u64::try_from(set.number("ext_page_size")).unwrap_or(0) * 1024 * 1024;
+    if set.version >= CHECKS_EXTSTORE_SIZE_SINCE && (page == 0 || extstore_file_bytes(text) < page) {
+        let message = "each file in `ext_path` needs room for at least one page (`ext_page_size`)".to_owned();
+        conflicts.push(conflict(&["ext_path", "ext_page_size"], message));
+    }
+}
+
+/// The size of a slab page (`settings.slab_page_size`).
+fn slab_page_bytes() -> i64 {
+    i64::from(memcached::limits().page_size)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn invalid_options(options: &[(&str, &str)], version: &str) -> Vec<&'static str> {
+        let conflicts = option_conflicts(options, version.parse().unwrap());
+        conflicts.iter().map(|conflict| conflict.options[0]).collect()
+    }
+
+    #[test]
+    fn item_sizes_fit_memory_and_chunks() {
+        let check = |options: &[(&str, &str)]| invalid_options(options, "1.6.18");
+        assert!(check(&[]).is_empty());
+        assert!(check(&[("max-item-size", "2097152")]).is_empty());
+        assert_eq!(check(&[("max-item-size", "2097152"), ("memory-limit", "3")]), ["max-item-size"]);
+        assert_eq!(check(&[("memory-limit", "1")]), ["max-item-size"]);
+        assert_eq!(check(&[("max-item-size", "1024")]), ["max-item-size"]);
+        assert_eq!(check(&[("max-item-size", "1100000")]), ["max-item-size"]);
+        assert!(check(&[("slab_chunk_max", "16384")]).is_empty());
+        assert_eq!(invalid_options(&[("slab_chunk_max", "3")], "1.6.38"), ["max-item-size"]);
+        assert!(invalid_options(&[("slab_chunk_max", "16")], "1.6.38").is_empty());
+    }
+
+    #[test]
+    fn each_conflict_is_reported_once() {
+        let check = |options: &[(&str, &str)]| invalid_options(options, "1.6.38");
+        assert_eq!(check(&[("no_lru_maintainer", ""), ("temporary_ttl", "30")]), ["no_lru_maintainer"]);
+        assert!(check(&[("enable-sasl", ""), ("udp-port", "0")]).is_empty());
+        assert_eq!(check(&[("enable-sasl", ""), ("udp-port", "1")]), ["enable-sasl"]);
+        assert_eq!(check(&[("enable-sasl", ""), ("protocol", "ascii")]), ["enable-sasl"]);
+        assert_eq!(check(&[("enable-ssl", "")]).len(), 2);
+        assert_eq!(check(&[("listen", "10.0.0.1,notls:127.0.0.1:11212")]), ["listen"]);
+        assert_eq!(check(&[("hot_lru_pct", "60"), ("warm_lru_pct", "30")]), ["hot_lru_pct"]);
+        assert_eq!(check(&[("napi-ids", "5")]), ["napi-ids"]);
+    }
+
+    #[test]
+    fn slab_sizes_must_ascend() {
+        let check = |sizes| invalid_options(&[("slab_sizes", sizes)], "1.6.38").is_empty();
+        assert!(check("64-128-256"));
+        for bad in ["", "64-64", "64-70", "47", "64-x", "524289"] {
+            assert!(!check(bad), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! `cachewright drift`.
+
+pub(super) mod access;
+mod baseline;
+mod via;
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use cachewright_deploy::change::DriftTotals;
+use cachewright_deploy::drift::report::{AppliedBaseline, DriftReport};
+use cachewright_deploy::drift::{DriftOptions, ServiceReport, detect};
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
+use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient};
+use cachewright_live::select;
+use cachewright_model::AnyNode;
+use cachewright_model::spec::Platform;
+use cachewright_scan::input::read_stack;
+use cachewright_scan::stack_from_account;
+
+use self::baseline::Abort;
+use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
+use super::exit::Exit;
+use super::output::Output;
+use super::progress::Progress;
+use super::spec::LoadedSpec;
+use crate::cli::clock::today;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct DriftArgs {
+    /// The spec; `-` reads standard input
+    #[arg(value_name = "SPEC", default_value = DEFAULT_SPEC)]
+    spec: PathBuf,
+
+    /// What to check: a deployment (`sessions`), a node (`sessions/cache-a1`) or a host (`@cache-a1`). Default:
+    /// everything
+    #[arg(value_name = "SELECTOR")]
+    selectors: Vec<String>,
+
+    /// How to print the differences
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    format: LiveFormat,
+
+    /// Also list expected changes that need no action, such as a new primary after a failover
+    #[arg(long, short)]
+    verbose: bool,
+
+    /// Also count expected changes as drift, such as a new primary after a failover
+    #[arg(long, value_name = "WHAT", value_parser = ["moved"])]
+    deny: Option<String>,
+
+    /// Do not count the known drift that this file accepts, each entry for a reason and until a date
+    #[arg(long, value_name = "FILE")]
+    baseline: Option<PathBuf>,
+
+    /// Write all current drift to this file as a baseline, for you to fill in the reasons. An existing baseline keeps the
+    /// reasons of what it still accepts
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "format"])]
+    write_baseline: Option<PathBuf>,
+
+    /// Copies of the hosts' files, as DIR/HOST/PATH-ON-THE-HOST (what `rsync -R` and ansible's `fetch` make): shows what
+    /// has not been rolled out, needs a restart, or would be lost at the next one
+    #[arg(long, value_name = "DIR", value_parser = super::args::direct_path)]
+    files: Option<PathBuf>,
+
+    /// For ElastiCache: a file or directory with the output of `aws elasticache describe-*`. Can be repeated
+    #[arg(long, value_name = "PATH")]
+    aws: Vec<PathBuf>,
+
+    /// Check the servers that `up` has started on this machine
+    #[arg(long)]
+    local: bool,
+
+    #[command(flatten)]
+    exit: ExitArgs,
+
+    #[command(flatten)]
+    file_access: FileAccessArgs,
+
+    #[command(flatten)]
+    pub(super) access: ConnectionArgs,
+}
+
+pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
+    match LoadedSpec::for_reading(&args.spec, &args.file_access, args.local, output) {
+        Ok(spec) => spec.suggest_local(run_with_spec(args, &spec, output), output),
+        Err(exit) => exit,
+    }
+}
+
+pub(super) fn run_with_spec(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Exit {
+    match compare(args, spec, output) {
+        Ok(exit) | Err(Abort::Reported(exit)) => exit,
+        Err(Abort::Usage(message)) => output.usage_error(&message),
+    }
+}
+
+/// Queries the servers and prints the report. Usage errors are detected before connecting.
+fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<Exit, Abort> {
+    let (model, sources) = (&spec.model, &spec.compiled.sources);
+    let selected = select::nodes(model, &args.selectors)?;
+    let secrets = spec.secrets()?;
+    let access = access::access(&args.access, spec, &selected, &secrets)?;
+    if let Some(dir) = args.files.as_ref().filter(|dir| !dir.is_dir()) {
+        return Err(Abort::Usage(format!("there is no folder {}", dir.display())));
+    }
+    let baseline = baseline::read(args, output)?;
+    let queried_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let services = read_services(args, &selected)?;
+    let drift_options = DriftOptions {
+        services: &services,
+        host_files_dir: args.files.as_deref(),
+        baseline: baseline.as_ref().map(|(_, baseline)| baseline),
+        today: today(),
+    };
+    let progress = Progress::start("checking servers", selected.len(), std::io::stderr().is_terminal());
+    let drift = detect(model, &selected, &access, drift_options, || progress.step());
+    progress.finish();
+    let deny_expected = args.deny.is_some();
+    let report = DriftReport {
+        model,
+        sources,
+        nodes: &drift.nodes,
+        connections: &drift.connection_details,
+        version_warnings: &drift.version_warnings,
+        baseline: baseline.as_ref().map(|(name, baseline)| AppliedBaseline {
+            name,
+            sources: &baseline.sources,
+            diagnostics: &drift.baseline_warnings,
+        }),
+        steps: &drift.steps,
+        deny_expected,
+        queried_at,
+    };
+    let options = HumanOptions { verbose: args.verbose, ..output.human_options() };
+    let totals = DriftTotals::new(&drift.nodes, deny_expected);
+    if let Some(path) = &args.write_baseline {
+        output.print(cachewright_deploy::drift::report::render_unchecked(&report, options));
+        baseline::write(path, drift_options.baseline, &report, output)?;
+        return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
+    }
+    let text = cachewright_deploy::drift::report::emit(&report, args.format, options);
+    match args.format {
+        // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
+        LiveFormat::Github => output.print_verbatim(text),
+        _ => output.print(text),
+    }
+    output.eprint(cachewright_deploy::drift::report::warnings(&report));
+    Ok(args.exit.adjust(exit_code_for_totals(&totals)))
+}
+
+/// Reads the managed services that the selected nodes are on, if there are files or keys for them.
+fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> Result<Vec<ServiceReport>, String> {
+    let mut services = Vec::new();
+    if !args.aws.is_empty() {
+        let stack = read_stack(&args.aws, args.file_access.policy())?;
+        services.push(ServiceReport { platform: Platform::Elasticache, caches: Ok(stack) });
+    }
+    if selected.iter().any(|node| node.platform() == Platform::RedisCloud)
+        && let Some(client) = CloudClient::from_environment(API_TIMEOUT)?
+    {
+        let caches = client.account().map(|account| stack_from_account(&account));
+        services.push(ServiceReport { platform: Platform::RedisCloud, caches });
+    }
+    Ok(services)
+}
+
+fn exit_code_for_totals(totals: &DriftTotals) -> Exit {
+    match (totals.unchecked_or_unreadable(), totals.differences) {
+        (1.., _) => Exit::Unchecked,
+        (0, 1..) => Exit::Findings,
+        (0, 0) => Exit::Clean,
+    }
+}
