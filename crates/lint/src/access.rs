@@ -56,8 +56,12 @@ pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentica
         if is_passwordless(deployment, user) {
             return Authentication::NotRequired;
         }
-        let password = user.passwords.first().filter(|_| deployment.spec.users.is_empty());
-        return Authentication::Required(password.map_or(user.name.span, |password| password.span));
+        // Without `users` in the spec, the default user is derived, and its password is what the spec sets.
+        let span = match user.passwords.first() {
+            Some(password) if deployment.spec.users.is_empty() => password.span,
+            _ => user.name.span,
+        };
+        return Authentication::Required(span);
     }
     if has_unmanaged_users(deployment, node) {
         return Authentication::Unknown;

@@ -1,5 +1,4 @@
-//! Each command's steps in order, starting with [`compile`]: load, decode, lower, check, apply lint levels. Nothing here
-//! parses arguments or prints.
+//! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -98,14 +97,17 @@ impl Compiled {
 
     /// The same as [`Compiled::secret_spans`], with those from additional diagnostics.
     pub fn secret_spans_with(&self, extra: &Diagnostics) -> Vec<Span> {
-        let secret = |diagnostic: &Diagnostic| {
-            diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
-        };
-        let mut spans: Vec<Span> = self.diagnostics.iter().chain(extra.iter()).filter_map(secret).collect();
+        let mut spans = Vec::new();
+        for diagnostic in self.diagnostics.iter().chain(extra.iter()) {
+            if diagnostic.rule == builtin::LITERAL_SECRET {
+                spans.extend(diagnostic.span());
+            }
+        }
         for span in &self.password_spans {
             spans.extend(passwords::as_written(&self.sources.mapped(*span), &self.sources));
         }
         spans.extend(&self.sources.secret_spans);
+
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
         let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
         let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
@@ -118,6 +120,7 @@ impl Compiled {
                     spans.extend(passwords::in_source(id, &self.sources));
                 }
             } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
+                // There is no structure that shows where the secrets are, so the whole file is masked.
                 spans.push(Sources::span(id, 0..source.text.len()));
             } else if !is_template {
                 spans.extend(secrets::secret_spans_in_layer(id, source));
@@ -192,9 +195,13 @@ pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
     let mut seen: BTreeMap<(&'static Rule, Location), usize> = BTreeMap::new();
     let mut other_owners: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
     for diagnostic in diagnostics {
+        // Only a position shows that two findings have the same cause. A name does not.
+        if matches!(diagnostic.location, Location::Named(_)) {
+            kept.push(diagnostic);
+            continue;
+        }
         let key = (diagnostic.rule, diagnostic.location.clone());
-        let has_position = !matches!(diagnostic.location, Location::Named(_));
-        match seen.get(&key).filter(|_| has_position) {
+        match seen.get(&key) {
             Some(first) if diagnostic.owner.is_some() && kept[*first].owner != diagnostic.owner => {
                 other_owners.entry(*first).or_default().extend(diagnostic.owner);
             }
@@ -206,7 +213,7 @@ pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
             }
             Some(_) => {}
             None => {
-                seen.entry(key).or_insert(kept.len());
+                seen.insert(key, kept.len());
                 kept.push(diagnostic);
             }
         }

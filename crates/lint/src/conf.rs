@@ -149,6 +149,7 @@ pub fn validate_conf(doc: &ConfDoc, target: &Target, mode: ServerMode) -> ConfVe
     let mut first = validator.lines.iter().position(stops);
     // Sentinel's own lines are read after all others.
     let sentinel_rejection = validator.validate_sentinel_lines();
+    // An error that does not stop the parser only shows once the whole file has been read.
     first = first
         .or(sentinel_rejection)
         .or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
@@ -203,6 +204,7 @@ impl<'d> Validator<'d> {
             }
             return self.push(index, line.span(), Some(directive), None, None);
         }
+
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         let validation = validate_directive(directive, &args, self.target);
         let known = newest.is_none_or(|facts| facts.has_name(spelling));
@@ -327,11 +329,14 @@ fn validate_primary_name(
     target: &Target,
     primaries: &mut BTreeSet<Vec<u8>>,
 ) -> Option<LineError> {
-    let once = directive.at(target.versions.last).is_some_and(|facts| facts.repeat == SentinelRepeat::Once);
-    if once {
-        return (!primaries.insert(primary.to_vec())).then_some(LineError::DuplicatePrimary);
+    // `monitor` is the directive that may only appear once for a primary, and it declares the name.
+    let declares_primary =
+        directive.at(target.versions.last).is_some_and(|facts| facts.repeat == SentinelRepeat::Once);
+    if declares_primary {
+        let is_new = primaries.insert(primary.to_vec());
+        return if is_new { None } else { Some(LineError::DuplicatePrimary) };
     }
-    (!primaries.contains(primary)).then_some(LineError::NoSuchPrimary)
+    if primaries.contains(primary) { None } else { Some(LineError::NoSuchPrimary) }
 }
 
 fn lowercase(arg: &Arg) -> String {

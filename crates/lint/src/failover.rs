@@ -13,9 +13,17 @@ use cachewright_model::{
 
 use super::nodes::{matching_nodes, sentinel_set};
 
+/// Failure domains are sorted in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+enum DomainKind {
+    Zone,
+    Host,
+}
+
 /// Hosts that fail together.
 pub(super) struct FailureDomain<'m> {
-    is_zone: bool,
+    kind: DomainKind,
     name: &'m str,
     pub(super) hosts: BTreeSet<HostId>,
 }
@@ -23,7 +31,7 @@ pub(super) struct FailureDomain<'m> {
 /// For messages: the host `cache-a`.
 impl fmt::Display for FailureDomain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the {} `{}`", if self.is_zone { "zone" } else { "host" }, self.name)
+        write!(f, "the {} `{}`", self.kind, self.name)
     }
 }
 
@@ -50,14 +58,19 @@ pub(super) fn failure_domains<'m>(
     };
     let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
     let hosts: BTreeSet<HostId> = nodes.map(|node| node.host).collect();
-    let mut domains: BTreeMap<(bool, &str), FailureDomain<'_>> = BTreeMap::new();
+    let mut domains: BTreeMap<(DomainKind, &str), FailureDomain<'_>> = BTreeMap::new();
     for id in hosts {
         let host = model.host(id);
-        let zone = host.zone().filter(|_| survives == Survives::Zone);
-        let key = zone.map_or((true, model.machine_address(id)), |zone| (false, zone));
-        let name = zone.unwrap_or(&host.name.value);
-        let new = || FailureDomain { is_zone: zone.is_some(), name, hosts: BTreeSet::new() };
-        let domain = domains.entry(key).or_insert_with(new);
+        let (kind, key, name) = match host.zone() {
+            Some(zone) if survives == Survives::Zone => (DomainKind::Zone, zone, zone),
+            // Hosts with the same address are one machine, which gets the name of the first.
+            _ => (DomainKind::Host, model.machine_address(id), host.name.value.as_str()),
+        };
+        let domain = domains.entry((kind, key)).or_insert_with(|| FailureDomain {
+            kind,
+            name,
+            hosts: BTreeSet::new(),
+        });
         domain.hosts.insert(id);
     }
     domains.into_values().collect()
@@ -194,6 +207,7 @@ pub(super) fn numeric_sentinel_setting(
     let setting = monitor.settings.get(name)?;
     let number = setting.first_arg()?.parse().ok()?;
     let span = setting.origin.span()?;
+    // The setting has the number that Sentinel would read, which may not be what the spec says.
     let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
     let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
         RawValue::Integer(written) => *written == number,

@@ -120,8 +120,10 @@ pub fn edit_and_fix(
     let patches: Vec<Patch> =
         edits.iter().map(|edit| fixer.patch_for(edit, &compiled)).collect::<Option<_>>()?;
     let mut old = FixOutcome { compiled: vec![compiled], ..FixOutcome::default() };
+    // The findings from before the edits are skipped, so that only what the edits caused is fixed.
     let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
 
+    // A spec with these errors cannot be diffed, so the caller also gets a copy without the settings.
     let unsupported = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
     let removals: Vec<Patch> = new
         .diagnostics()
@@ -309,6 +311,7 @@ impl Fixer<'_> {
         let mut patches: Vec<&Patch> = patches.into_iter().collect();
         patches.sort_by_key(|patch| (&patch.file, patch.range.start, patch.range.end));
         let mut texts = current.files.clone();
+
         for patches in patches.chunk_by(|a, b| a.file == b.file) {
             let file = &patches[0].file;
             let mut sources = current.compiled.iter().flat_map(|compiled| compiled.sources.iter());
@@ -324,6 +327,7 @@ impl Fixer<'_> {
                 copied = patch.range.end.max(copied);
             }
             new.push_str(&source.text[copied..]);
+            // After several rounds, `old` is still the text on disk.
             let old = texts.remove(file).map_or_else(|| source.text.clone(), |text| text.old);
             texts.insert(file.clone(), EditedFile { name: source.name.clone(), old, new });
         }
@@ -474,7 +478,7 @@ mod tests {
         let mut files = MemoryFiles::new(&[("x.toml", spec)]);
         assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
         assert_eq!(files.0[Path::new("x.toml")], spec.replace("# so\r\n", "# so\r\nformat = 1\r\n"));
-        // Nobody can guess the name of the fleet, and without a key on a line of its own there is no place to add one.
+        // The name of the fleet cannot be guessed, and without a key on a line of its own there is no place to add one.
         for unfixable in [
             spec.replace("\"name\"= 'x' # so\r\n", ""),
             spec.replace("\"name\"= 'x' # so\r\n", "a.b = 1\r\n"),

@@ -17,12 +17,15 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     expired_lint::check(model, today, diagnostics);
     let mut silenced = BTreeSet::new();
     diagnostics.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut silenced));
+
+    // This comes after the levels: a cause that is silenced or lowered must not hide what follows from it.
     let errors: BTreeSet<(&'static Rule, Span)> = diagnostics
         .iter()
         .filter(|diagnostic| diagnostic.level == Level::Error)
         .filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?)))
         .collect();
     diagnostics.retain_mut(|diagnostic| diagnostic.cause.is_none_or(|cause| !errors.contains(&cause)));
+
     // If the model is incomplete, a lint level without findings may still be needed.
     if diagnostics.iter().any(|diagnostic| !diagnostic.rule.is_lint()) {
         return;
@@ -36,7 +39,8 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
 pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
     match configured_level(model, today, rule, Some(owner)) {
         None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
-        Some((level, _)) => level,
+        Some(ConfiguredLevel::Allow { .. }) => None,
+        Some(ConfiguredLevel::Report(level)) => Some(level),
     }
 }
 
@@ -49,37 +53,46 @@ fn apply_level(
 ) -> bool {
     match configured_level(model, today, diagnostic.rule, diagnostic.owner.as_ref().map(Owner::as_deref)) {
         None => return diagnostic.rule.enabled != Enabled::OptIn,
-        Some((None, entry)) => {
+        Some(ConfiguredLevel::Allow { entry }) => {
             silenced.insert(entry);
             return false;
         }
-        Some((Some(level), _)) => diagnostic.level = level,
+        Some(ConfiguredLevel::Report(level)) => diagnostic.level = level,
     }
     true
 }
 
-/// The level that the spec sets for a rule (`None` for `allow`), with the span of the entry that does.
+enum ConfiguredLevel {
+    Report(Level),
+    /// `entry` is the key in `[lints]` that silences the rule.
+    Allow {
+        entry: Span,
+    },
+}
+
+/// What the spec sets for a rule. `None` if the rule's default applies.
 fn configured_level(
     model: &Model,
     today: Date,
     rule: &'static Rule,
     owner: Option<Owner<&str>>,
-) -> Option<(Option<Level>, Span)> {
+) -> Option<ConfiguredLevel> {
     if !rule.is_lint() {
         return None;
     }
 
     let entry = |lints: &NameMap<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
-        let level = lint.level.filter(|_| !lint.is_expired(today))?;
-        let level = match level.value {
-            LintLevel::Error => Some(Level::Error),
-            LintLevel::Warn => Some(Level::Warning),
-            LintLevel::Info => Some(Level::Info),
-            LintLevel::Hint => Some(Level::Hint),
-            LintLevel::Allow => None,
-        };
-        Some((level, key.span))
+        if lint.is_expired(today) {
+            return None;
+        }
+        Some(match lint.level?.value {
+            LintLevel::Error => ConfiguredLevel::Report(Level::Error),
+            LintLevel::Warn => ConfiguredLevel::Report(Level::Warning),
+            LintLevel::Info => ConfiguredLevel::Report(Level::Info),
+            LintLevel::Hint => ConfiguredLevel::Report(Level::Hint),
+            LintLevel::Allow => ConfiguredLevel::Allow { entry: key.span },
+        })
     };
     let level_in =
         |lints: &NameMap<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));

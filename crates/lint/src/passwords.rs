@@ -31,7 +31,8 @@ pub(crate) fn in_source(id: SourceId, sources: &Sources) -> Vec<Span> {
 
 /// Where the user typed a password. References to one, such as `${PASSWORD}`, stay readable.
 pub(crate) fn as_written(password: &MappedText, sources: &Sources) -> Vec<Span> {
-    let written = password.parts().filter_map(|part| {
+    let mut spans = Vec::new();
+    for part in password.parts() {
         let written = sources.mapped(part.span());
         let is_typed = match part.provenance() {
             Provenance::Verbatim => true,
@@ -41,9 +42,11 @@ pub(crate) fn as_written(password: &MappedText, sources: &Sources) -> Vec<Span> 
             }
             Provenance::Confidential | Provenance::Unknown => false,
         };
-        Some(written.slice_ref(without_reference(&written).filter(|_| is_typed)?).span())
-    });
-    written.collect()
+        if is_typed && let Some(secret) = without_reference(&written) {
+            spans.push(written.slice_ref(secret).span());
+        }
+    }
+    spans
 }
 
 /// The secret part of a value: nothing of `$NAME` and `$(cat FILE)`, and the default of `${NAME:-default}`.
@@ -53,9 +56,13 @@ fn without_reference(value: &str) -> Option<&str> {
     if let Some(inner) = reference.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
         let operator = inner.trim_start_matches(is_name_char).trim_start_matches(':');
         let is_required = operator.is_empty() || operator.starts_with('?');
-        return (!is_required).then(|| operator.strip_prefix(['-', '=']).unwrap_or(value));
+        if is_required {
+            return None;
+        }
+        return Some(operator.strip_prefix(['-', '=']).unwrap_or(value));
     }
     let name = reference.trim_matches(['(', ')']);
+    // A password can start with `$` too, so only a name in upper case counts as a variable.
     let is_variable = is_env_var(name) && !name.contains(char::is_lowercase);
     (!is_variable && !reference.starts_with("(cat ")).then_some(value)
 }
@@ -86,6 +93,7 @@ fn find(text: &str) -> Vec<&str> {
             ));
         }
     }
+    // Booleans and the headers of YAML block scalars are not passwords.
     secrets.retain(|secret| !["", "|", ">", "|-", ">-", "yes", "no", "true", "false"].contains(secret));
     secrets
 }
@@ -93,32 +101,36 @@ fn find(text: &str) -> Vec<&str> {
 /// The passwords that follow a word.
 fn announced_by<'t>(word: &str, before: &str, after: &'t str) -> Vec<&'t str> {
     if let Some(url) = after.strip_prefix("://") {
-        let login = url.split(char::is_whitespace).next().and_then(|url| url.rsplit_once('@'));
-        return Vec::from_iter(login.map(|(login, _)| login.split_once(':').map_or(login, |login| login.1)));
+        return url_password(url).into_iter().collect();
     }
     if before.ends_with("${") {
-        let default = after.trim_start_matches(':').strip_prefix(['-', '=']).filter(|_| is_secret_name(word));
-        return Vec::from_iter(default.and_then(|default| default.split(['}', '\n']).next()));
+        return secret_default(word, after).into_iter().collect();
     }
     if after.starts_with('=') || after.trim_start_matches(QUOTES).starts_with(": ") {
-        return Vec::from_iter(assigned_secret(word, before, after));
+        return assigned_secret(word, before, after).into_iter().collect();
     }
+    // A variable, the end of a path or the start of a longer word is not a command or an option.
     if before.ends_with(['$', '/']) || !after.starts_with([' ', '\t', '\r', '\n', '"', '\'', ',']) {
         return Vec::new();
     }
+
     let arguments = || arguments(after);
     let operands = || {
         arguments().take_while(|argument| !argument.starts_with(['|', ';']) && !argument.starts_with("--"))
     };
     let is_client = || before.contains("-cli") || before.contains("-benchmark");
     match word.to_ascii_lowercase().trim_start_matches("--") {
+        // `-a` means something else to most other programs.
         "-a" if is_client() => arguments().take(1).collect(),
+        // `AUTH [USER] PASSWORD`: either word can be the password.
         "auth" => operands().take(2).collect(),
         "user" | "setuser" => {
             let passwords = operands().flat_map(|rules| rules.split(' '));
             passwords.filter_map(|rule| rule.trim_start_matches('\\').strip_prefix(['>', '<', '#'])).collect()
         }
+        // We do not know the arguments of a module, so any of them can be a password.
         "loadmodule" => operands().skip(1).collect(),
+        // The new name of a command is often meant to be secret. Sentinel has the primary's name first.
         "rename-command" if before.trim_end().ends_with("sentinel") => operands().skip(2).take(1).collect(),
         "rename-command" | "auth-pass" => operands().skip(1).take(1).collect(),
         name if !is_secret_name(name) => Vec::new(),
@@ -130,6 +142,22 @@ fn announced_by<'t>(word: &str, before: &str, after: &'t str) -> Vec<&'t str> {
         }
         _ => Vec::new(),
     }
+}
+
+/// The password in `user:password@host`. Without a colon, all of the login counts.
+fn url_password(after_scheme: &str) -> Option<&str> {
+    let url = after_scheme.split(char::is_whitespace).next()?;
+    let (login, _host) = url.rsplit_once('@')?;
+    Some(login.split_once(':').map_or(login, |(_user, password)| password))
+}
+
+/// The default in `${NAME:-default}`, if the name is that of a secret.
+fn secret_default<'t>(name: &str, after: &'t str) -> Option<&'t str> {
+    if !is_secret_name(name) {
+        return None;
+    }
+    let default = after.trim_start_matches(':').strip_prefix(['-', '='])?;
+    default.split(['}', '\n']).next()
 }
 
 /// The value in `NAME=value` or `NAME: value`, if the name is that of a secret.
@@ -146,8 +174,10 @@ fn assigned_secret<'t>(name: &str, before: &str, after: &'t str) -> Option<&'t s
     let value = after.split_once(['=', ':'])?.1.lines().next()?;
     let value = if after.starts_with('=') { value } else { value.trim_start() };
     let prefix = before.rsplit('\n').next()?.trim_matches([' ', '-', '"', '\'']);
+    // An unquoted value on a line of its own, as in YAML or an env file, can contain spaces.
     let fills_line = prefix.is_empty() && !value.starts_with(['"', '\'', '$']);
     let value = if fills_line { value.trim_end().trim_end_matches(QUOTES) } else { split_word(value).0 };
+    // After a colon, a bracket starts a nested map or list.
     (after.starts_with('=') || !value.starts_with(['{', '['])).then_some(value)
 }
 
@@ -160,8 +190,10 @@ fn arguments(after: &str) -> impl Iterator<Item = &str> {
         let next_line = on_line.trim_start_matches(['\\', '\r']).strip_prefix('\n').map(str::trim_start);
         let word;
         (word, rest) = match next_line.map(|line| (line, line.strip_prefix("- "))) {
+            // The next item of a YAML list. Without quotes, it is the whole line.
             Some((_, Some(item))) if item.starts_with(QUOTES) => split_word(item),
             Some((_, Some(item))) => item.split_at(item.find(['\r', '\n']).unwrap_or(item.len())),
+            // A JSON array or a shell command that continues on the next line.
             Some((line, None)) if gap.starts_with(',') || on_line.starts_with('\\') => split_word(line),
             None if !on_line.is_empty() && !on_line.starts_with(']') => split_word(on_line),
             _ => return None,
@@ -183,6 +215,8 @@ fn split_word(text: &str) -> (&str, &str) {
         let end = inner.match_indices(quote).map(|(end, _)| end).find(ends_word).unwrap_or(inner.len());
         return (&inner[..end], &text[line.len().min(end + 2 * quote.len())..]);
     }
+
+    // `${…}` and `$(…)` are one word, even with spaces inside.
     let reference_end = match line.trim_start_matches('$').chars().next() {
         Some('{') if line.starts_with('$') => line.find('}'),
         Some('(') if line.starts_with('$') => line.find(')'),

@@ -121,7 +121,7 @@ impl<'m> HostedServer<'m> {
             }
             Program::Memcached(memcached) => (memcached.reachability(self.model), self.written_at("listen")),
         };
-        span.filter(|_| reach == Some(Reachability::Host))
+        if reach == Some(Reachability::Host) { span } else { None }
     }
 
     /// The most widely reachable of the ports that are forwarded to the server.
@@ -129,6 +129,7 @@ impl<'m> HostedServer<'m> {
         let listeners = self.listeners()?;
         let forwarded =
             self.runtime.ports.iter().filter(|port| !port.is_udp && listeners.contains(port.target));
+        // `max_by_key` returns the last of equal elements, and we want the first.
         forwarded.rev().max_by_key(|port| port.scope)
     }
 
@@ -143,13 +144,17 @@ impl<'m> HostedServer<'m> {
             Program::Memcached(memcached) => Some(memcached.requires_authentication()),
             Program::Redis(config) => {
                 let deployment = config.group.deployment.filter(|own| !has_invalid_auth_settings(own))?;
-                let login = authentication(deployment, config.node);
-                (login != Authentication::Unknown).then_some(login != Authentication::NotRequired)
+                match authentication(deployment, config.node) {
+                    Authentication::Required(_) => Some(true),
+                    Authentication::NotRequired => Some(false),
+                    Authentication::Unknown => None,
+                }
             }
             Program::Sentinel(config) => {
-                let is_known =
-                    !self.runtime.declares_default_user && !config.group.has_invalid(&["requirepass"]);
-                is_known.then(|| config.setting("requirepass").is_some_and(is_non_empty))
+                if self.runtime.declares_default_user || config.group.has_invalid(&["requirepass"]) {
+                    return None;
+                }
+                Some(config.setting("requirepass").is_some_and(is_non_empty))
             }
         }
     }
@@ -161,7 +166,8 @@ impl<'m> HostedServer<'m> {
     /// The setting that makes it fork into the background.
     pub(super) fn daemonize_span(&self) -> Option<Span> {
         match self.config() {
-            Some(config) => config.span("daemonize").filter(|_| config.bool_equals("daemonize", true)),
+            Some(config) if config.bool_equals("daemonize", true) => config.span("daemonize"),
+            Some(_) => None,
             None => self.written_at("daemon"),
         }
     }
@@ -178,10 +184,14 @@ impl<'m> HostedServer<'m> {
 
     /// The absolute path of `dir`. `None` if it, or what is mounted there, is unknown.
     pub(super) fn data_dir(&self) -> Option<PathBuf> {
-        let config = self.redis().filter(|_| self.runtime.has_known_mounts())?;
+        if !self.runtime.has_known_mounts() {
+            return None;
+        }
+        let config = self.redis()?;
         let dir = if self.is_unset("dir") { "." } else { config.text("dir")? };
         let path: PathBuf =
             self.runtime.working_dir.clone().unwrap_or_default().join(dir).components().collect();
+        // `components` does not resolve `..`, so such a path cannot be compared with mount points.
         (path.has_root() && !dir.contains("..")).then_some(path)
     }
 

@@ -79,5 +79,8 @@ pub fn report_unknown_rules(compiled: &mut Compiled) {
 fn ignored_rules(line: &str) -> Option<impl Iterator<Item = &str>> {
     let (before, directive) = line.rsplit_once("cachewright:")?;
     let (names, _reason) = directive.trim_start().strip_prefix("ignore[")?.split_once(']')?;
-    before.trim_end().ends_with('#').then(|| names.split(',').map(str::trim).filter(|name| !name.is_empty()))
+    if !before.trim_end().ends_with('#') {
+        return None;
+    }
+    Some(names.split(',').map(str::trim).filter(|name| !name.is_empty()))
 }

@@ -41,8 +41,10 @@ impl Threshold {
     ) {
         for servers in NodeGroup::all(model) {
             let violation = |server: &EffectiveConfig<'_>| {
-                (self.fails(server) && applies(server))
-                    .then(|| server.span(self.setting).unwrap_or(servers.name.span))
+                if !self.fails(server) || !applies(server) {
+                    return None;
+                }
+                Some(server.span(self.setting).unwrap_or(servers.name.span))
             };
             for (span, nodes) in group_by_span(servers, violation) {
                 let first = nodes[0];

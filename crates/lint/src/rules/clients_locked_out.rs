@@ -46,9 +46,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     };
     // A line written by hand is the best place to point at.
     let explicit_span = ["protected-mode", "bind"].into_iter().find_map(|directive| {
-        let setting = deployment.setting(node, directive)?;
-        let is_explicit = !matches!(setting.origin, Origin::Derived(..));
-        is_explicit.then(|| setting.origin.span()).flatten()
+        match deployment.setting(node, directive)?.origin {
+            Origin::Derived(..) => None,
+            origin => origin.span(),
+        }
     });
     let span = explicit_span.unwrap_or(name.span);
     let mut diagnostic = Diagnostic::new(RULE, span, title)
@@ -74,16 +75,20 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
         port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset("unixsocket"));
     let refuses = !server.requires_login()? && refuses_other_hosts(config.group.deployment?, config.node);
     let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, "requirepass");
+    if !has_remote_clients || !refuses || has_other_finding {
+        return None;
+    }
+
     // Other images may be built with another default.
     let span = server.written_at("protected-mode").or(server.runtime.image.map(|image| image.span))?;
     let title = format!(
         "{server} refuses clients outside its container: protected mode is on, and it has no password"
     );
-    (has_remote_clients && refuses && !has_other_finding).then(|| {
+    Some(
         Diagnostic::new(RULE, span, title)
             .help(password_help(server))
-            .note("clients get \"DENIED …\", while a health check inside the container passes")
-    })
+            .note("clients get \"DENIED …\", while a health check inside the container passes"),
+    )
 }
 
 #[cfg(test)]

@@ -13,9 +13,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let span = server
-        .daemonize_span()
-        .filter(|_| server.runtime.is_container() && server.runtime.is_last_command)?;
+    // If another command follows the server, the container runs for as long as that one does.
+    if !server.runtime.is_container() || !server.runtime.is_last_command {
+        return None;
+    }
+    let span = server.daemonize_span()?;
     let title =
         format!("the container of {server} exits right after it starts: the server goes into the background");
     let diagnostic = Diagnostic::new(RULE, span, title).note("a container ends when its main process does");

@@ -48,6 +48,7 @@ fn simulate_failures(
     let no_failover = match &deployment.topology {
         Topology::Standalone => Some("standalone servers have no replicas"),
         Topology::Replicated { .. } => Some("without Sentinel, failover is manual"),
+        // `too-few-masters` reports this.
         Topology::Cluster { shards } if shards.len() < MIN_PRIMARIES => return None,
         Topology::Sentinel { .. } | Topology::Cluster { .. } => None,
     };
@@ -96,6 +97,7 @@ fn find_outage(
     match &deployment.topology {
         Topology::Sentinel { monitor, .. } => {
             let set = sentinel_set(model, &monitor.sentinel_set)?;
+            // The quorum is not reached even without a failure, which `impossible-quorum` reports.
             if !super::impossible_quorum::is_quorum_reachable(monitor, set) {
                 return None;
             }
@@ -148,11 +150,16 @@ fn shard_outage(
             .to_owned(),
         });
     }
+
+    // Any of the candidates may be promoted, so the strictest setting counts.
     let servers = NodeGroup::from_deployment(deployment);
     let required_by = |node: &&Node| min_replicas_to_write(&servers.config_for(node));
     let required = primaries.iter().filter_map(required_by).max()?;
     let replica_count = survivors.len() - 1;
-    (required > i128::try_from(replica_count).unwrap_or(i128::MAX)).then(|| Outage {
+    if required <= i128::try_from(replica_count).unwrap_or(i128::MAX) {
+        return None;
+    }
+    Some(Outage {
         reason: format!(
             "`min-replicas-to-write` is {required}, but {subject} has {} left",
             pluralize(replica_count, "replica")
@@ -168,6 +175,7 @@ fn sentinel_quorum_lost(
     sentinels: &SentinelSet,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
+    // Sentinels are only needed if the failure can take down the primary.
     if !deployment.nodes.iter().any(|node| domain.contains(node) && can_be_primary(deployment, node)) {
         return None;
     }
@@ -204,8 +212,11 @@ fn cluster_majority_lost(
 ) -> Option<Outage> {
     let left = shards.len() - groups.primaries_in(domain);
     let majority = majority(shards.len());
+    if left >= majority {
+        return None;
+    }
     let are = if left == 1 { "is" } else { "are" };
-    (left < majority).then(|| Outage {
+    Some(Outage {
         reason: format!(
             "{left} of {} primaries {are} left, but electing a new one takes {majority}",
             shards.len()

@@ -9,7 +9,7 @@ use crate::rule;
 
 rule!(builtin::DUPLICATE_NAME);
 
-/// Reports a `master-name` that is used twice in one sentinel set. `model::lower` reports duplicate deployment names.
+/// Reports a `master-name` that is used twice in one sentinel set. Lowering reports duplicate deployment names.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {

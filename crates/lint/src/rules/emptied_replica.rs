@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(purpose) = durable_purpose(deployment) else { continue };
         let violation_span = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.span(SETTING).filter(|_| server.has_flag(SETTING, "flush-before-load"))
+            if server.has_flag(SETTING, "flush-before-load") { server.span(SETTING) } else { None }
         };
         for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
             let title =

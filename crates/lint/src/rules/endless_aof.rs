@@ -38,9 +38,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Where a server with an append-only file turns off its rewrites.
 fn disabled_rewrite_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    server
-        .span(SETTING)
-        .filter(|_| server.bool_equals("appendonly", true) && server.number(SETTING) == Some(0))
+    let is_never_rewritten = server.bool_equals("appendonly", true) && server.number(SETTING) == Some(0);
+    if is_never_rewritten { server.span(SETTING) } else { None }
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (runtime, config, dir) = (server.runtime, server.redis()?, server.data_dir()?);
-    // Whoever mounts a tmpfs or an `emptyDir` there knows that it is temporary.
+    // A tmpfs or an `emptyDir` counts too: it is temporary on purpose.
     let is_mounted = match server.data_mount() {
         Some(mount) => runtime.image.is_none_or(|image| image.span != mount.span),
         None => runtime.read_only_root.is_some(),
@@ -37,6 +37,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if !runtime.is_container() || is_mounted || has_other_finding || !config.persists()? {
         return None;
     }
+
     // Nothing can be mounted at the root, so there the server has to move instead.
     let (is_root, dir) = (dir.parent().is_none(), dir.display());
     let volume = runtime.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
@@ -76,10 +77,14 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -
 /// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, and the cluster
 /// tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
 fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
-    let aof = server.written_at("appendonly").filter(|_| config.bool_equals("appendonly", true));
-    let rdb = server.written_at("save").filter(|_| config.saves_snapshots());
     let is_standalone = config.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
-    aof.or(rdb).filter(|_| {
-        is_standalone && server.runtime.config_file.is_none() && !server.runtime.is_in_disposable_stack
-    })
+    if !is_standalone || server.runtime.config_file.is_some() || server.runtime.is_in_disposable_stack {
+        return None;
+    }
+    if config.bool_equals("appendonly", true)
+        && let Some(span) = server.written_at("appendonly")
+    {
+        return Some(span);
+    }
+    if config.saves_snapshots() { server.written_at("save") } else { None }
 }

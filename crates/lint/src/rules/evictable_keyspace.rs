@@ -10,8 +10,8 @@ rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let must_survive = !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_cache();
-        if let Some(policy) =
-            NodeGroup::from_deployment(deployment).find_eviction_policy("allkeys").filter(|_| must_survive)
+        if must_survive
+            && let Some(policy) = NodeGroup::from_deployment(deployment).find_eviction_policy("allkeys")
         {
             let title = format!(
                 "`{}` has no `ttl` and no source, but `{}` can delete it",

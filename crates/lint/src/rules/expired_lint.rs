@@ -12,7 +12,10 @@ declare_rule!(RULE, "expired-lint", group: Lints, level: Warning, enabled: ByDef
 pub(crate) fn check(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     for (owner, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
-            let Some(until) = lint.until.filter(|_| lint.is_expired(today)) else { continue };
+            if !lint.is_expired(today) {
+                continue;
+            }
+            let Some(until) = lint.until else { continue };
             let title = format!("the level set for `{}` ended on {}", name.value, until.value);
             let diagnostic = Diagnostic::new(RULE, until.span, title)
                 .help("fix what the rule reports, or set a later date")

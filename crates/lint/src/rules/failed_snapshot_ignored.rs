@@ -31,7 +31,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    server.span(SETTING).filter(|_| server.is_rdb_only() && server.bool_equals(SETTING, false))
+    let ignores_failures = server.is_rdb_only() && server.bool_equals(SETTING, false);
+    if ignores_failures { server.span(SETTING) } else { None }
 }
 
 #[cfg(test)]

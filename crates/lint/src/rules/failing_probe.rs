@@ -14,7 +14,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let listeners = server.listeners().filter(|_| !super::ignored_variable::may_be_lost(server, "port"))?;
+    // The port may be in a variable or file that the server never reads, which another rule reports.
+    if super::ignored_variable::may_be_lost(server, "port") {
+        return None;
+    }
+    let listeners = server.listeners()?;
     let mut failing = server
         .runtime
         .probes
@@ -34,8 +38,12 @@ fn mismatch(probe: &Probe, listeners: Listeners, runtime: &Runtime) -> Option<(S
     let (ProbeAction::Tcp { port } | ProbeAction::Http { port } | ProbeAction::Cli { port, .. }) =
         probe.action;
     if !listeners.contains(port) {
+        // Another process on the same network may listen on that port.
+        if !runtime.is_alone_on_network() {
+            return None;
+        }
         let reason = format!("it connects to port {port}, but the server listens on {listeners}");
-        return runtime.is_alone_on_network().then_some((reason, "point it at the server's port or socket"));
+        return Some((reason, "point it at the server's port or socket"));
     }
     let (reason, help) = match (&probe.action, listeners.tls == Some(port)) {
         (ProbeAction::Http { .. }, _) => ("does not speak HTTP", "use `tcpSocket` or `exec`"),

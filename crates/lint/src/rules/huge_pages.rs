@@ -32,14 +32,15 @@ fn check_old_versions(
 ) -> Option<Diagnostic> {
     let servers = machines.on_host(host).iter().filter(|server| server.group.deployment.is_some());
     let names = deployment_names(servers.filter(|server| !server.supports(SETTING)));
+    if names.is_empty() {
+        return None;
+    }
     let host = &model.host(host).name.value;
-    (!names.is_empty()).then(|| {
-        let title = format!("transparent huge pages are on for {} on `{host}`", quoted_list(&names));
-        Diagnostic::new(RULE, declared, title)
+    let title = format!("transparent huge pages are on for {} on `{host}`", quoted_list(&names));
+    Some(Diagnostic::new(RULE, declared, title)
             .help("boot the host with `transparent_hugepage=madvise`, and write `\"madvise\"` here")
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB; Redis 6.2 and later turn them off")
-            .unsafe_fix(declared, "\"madvise\"")
-    })
+            .unsafe_fix(declared, "\"madvise\""))
 }
 
 /// Reports servers with `disable-thp no`.
@@ -50,9 +51,10 @@ fn check_disable_thp(
     declared: Span,
 ) -> Vec<Diagnostic> {
     let diagnostics = machines.on_host(host).iter().filter_map(|server| {
-        let span = server
-            .span(SETTING)
-            .filter(|_| server.bool_equals(SETTING, false) && server.group.deployment.is_some())?;
+        if !server.bool_equals(SETTING, false) || server.group.deployment.is_none() {
+            return None;
+        }
+        let span = server.span(SETTING)?;
         let title = format!(
             "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
             server.group,

@@ -34,7 +34,11 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
                 .owned_by(name),
         );
     }
-    let user = default_user(deployment).filter(|_| !has_invalid_auth_settings(deployment))?;
+
+    if has_invalid_auth_settings(deployment) {
+        return None;
+    }
+    let user = default_user(deployment)?;
     // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
     // password, so that password does take effect.
     let inherits_password = user.derived_from.is_some()

@@ -26,18 +26,18 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
         let sentinel_set =
             model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value);
-        diagnostics.append(
-            sentinel_set
-                .and_then(|sentinel_set| check_sentinels_agree(deployment, monitor, sentinel_set))
-                .into_iter()
-                .collect(),
-        );
+        if let Some(sentinel_set) = sentinel_set {
+            diagnostics.extend(check_sentinels_agree(deployment, monitor, sentinel_set));
+        }
     }
 }
 
 /// Reports a `tls` table in the spec for servers that were built without TLS support.
 fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
-    let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
+    if servers.target.build.tls {
+        return None;
+    }
+    let tls = servers.tls_spec?;
     let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
     Some(
@@ -55,6 +55,7 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 
 /// Reports a missing certificate, key or CA, without which the server does not start.
 fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
+    const ENABLING_SETTINGS: [&str; 3] = ["tls-port", "tls-replication", "tls-cluster"];
     const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
         "tls-replication",
@@ -75,7 +76,7 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
     }
     for (problem, node) in tls_errors(*servers) {
         let enabling_setting =
-            TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
+            ENABLING_SETTINGS.iter().find(|name| servers.config_for(node).setting(name).is_some());
         let cause =
             enabling_setting.map_or(node.span, |name| servers.config_for(node).setting_or_node_span(name));
         let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));

@@ -112,8 +112,11 @@ fn sizes_of_other_types(keyspace: &Keyspace) -> impl Iterator<Item = Diagnostic>
         ),
     ];
     keys.into_iter().filter_map(move |(key, span, applies)| {
+        if applies {
+            return None;
+        }
         let title = format!("`{}` is a {}, which has no `{key}`", keyspace.name.value, data_type.name());
-        let diagnostic = Diagnostic::new(RULE, span.filter(|_| !applies)?, title);
+        let diagnostic = Diagnostic::new(RULE, span?, title);
         Some(diagnostic.help("remove it, or set `type`").owned_by(&keyspace.deployment))
     })
 }
@@ -122,6 +125,7 @@ fn sizes_of_other_types(keyspace: &Keyspace) -> impl Iterator<Item = Diagnostic>
 fn impossible_size(keyspace: &Keyspace) -> Option<Diagnostic> {
     /// The default `proto-max-bulk-len`.
     const MAX_STRING_BYTES: u64 = 512 << 20;
+    /// The servers store a number as a signed 64-bit integer.
     const MAX_DIGITS: u64 = 19;
     let spec = &keyspace.spec;
     let report = |sizes: &Option<Spanned<Sizes>>, is_wrong: &dyn Fn(&Sizes) -> bool, problem: &str| {

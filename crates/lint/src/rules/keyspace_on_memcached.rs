@@ -11,13 +11,22 @@ rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
         let (data_type, strategy, spec) = (keyspace.data_type, keyspace.strategy, &keyspace.spec);
-        let unsupported = [
-            (data_type.value != DataType::String).then_some((data_type.span, "only stores strings")),
-            (strategy.value == Strategy::WriteBehind).then_some((strategy.span, "would lose queued writes")),
-            spec.atomic_with.as_ref().map(|names| (names.span, "has no transactions")),
-            spec.wait_for_replica.filter(|waits| waits.value).map(|waits| (waits.span, "has no replicas")),
-        ];
-        for (span, limitation) in unsupported.into_iter().flatten() {
+        let mut unsupported = Vec::new();
+        if data_type.value != DataType::String {
+            unsupported.push((data_type.span, "only stores strings"));
+        }
+        if strategy.value == Strategy::WriteBehind {
+            unsupported.push((strategy.span, "would lose queued writes"));
+        }
+        if let Some(names) = &spec.atomic_with {
+            unsupported.push((names.span, "has no transactions"));
+        }
+        if let Some(waits) = spec.wait_for_replica
+            && waits.value
+        {
+            unsupported.push((waits.span, "has no replicas"));
+        }
+        for (span, limitation) in unsupported {
             let title = format!("`{}` is on memcached, which {limitation}", keyspace.name.value);
             let help = "remove this line, or move the keyspace to Redis or Valkey";
             diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&keyspace.deployment));

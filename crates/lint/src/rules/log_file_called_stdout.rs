@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 pub(super) fn stream_logfile_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let Some(Value::Text(text)) = server.value(SETTING) else { return None };
     let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
-    server.span(SETTING).filter(|_| is_stream)
+    if is_stream { server.span(SETTING) } else { None }
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of an `hz` that makes expiry cycles too long.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    server.span(SETTING).filter(|_| expire_cycle_ms(server).is_some_and(|cycle_ms| cycle_ms > MAX_CYCLE_MS))
+    if expire_cycle_ms(server)? > MAX_CYCLE_MS { server.span(SETTING) } else { None }
 }
 
 /// Milliseconds that one cycle of deleting expired keys may take: 25% of `1 / hz` seconds, plus 2% for each step of

@@ -54,8 +54,12 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
             _ => None,
         })
     };
-    let zones = (tolerance == FaultTolerance::Undeclared).then_some(Survives::Zone);
-    [Some(Survives::Host), zones].into_iter().flatten().find_map(|kind| {
+    let mut kinds = vec![Survives::Host];
+    // A deployment that declares `survives` has already said whether zones matter.
+    if tolerance == FaultTolerance::Undeclared {
+        kinds.push(Survives::Zone);
+    }
+    kinds.into_iter().find_map(|kind| {
         let diagnostic = check_domains(kind)?;
         Some(if model.has_spec { suggest_lower_survives(diagnostic, kind) } else { diagnostic })
     })
@@ -93,6 +97,7 @@ fn check_sentinels(
             ),
             "the primary keeps working unless it fails too",
         ),
+        // Either no node is left to promote, or `does-not-survive` checks the deployment.
         Some(_) => return None,
     };
     let diagnostic = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
@@ -142,7 +147,10 @@ fn check_primaries(
         let mut replicas = shard.replicas.iter().filter_map(node);
         replicas.any(|replica| !domain.contains(replica) && can_be_promoted(deployment, replica))
     };
-    shards.iter().filter(failed).find(|shard| has_surviving_replica(shard))?;
+    // The lost majority only matters if there is a replica that it could have promoted.
+    if !shards.iter().filter(failed).any(has_surviving_replica) {
+        return None;
+    }
     let name = &deployment.name.value;
     let title = format!(
         "{} takes down {count_in_domain} of {total} primaries of `{name}`, so no replica elsewhere is promoted",

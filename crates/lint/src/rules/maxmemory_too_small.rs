@@ -22,6 +22,7 @@ const MAX_UNITLESS_LIMIT: u64 = 1024;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = NodeGroup::from_deployment(deployment);
+        // If the limit is enough even with a backlog, the shards do not matter.
         if matching_nodes(servers, |server| shortfall(server, true).is_some()).is_empty() {
             continue;
         }
@@ -52,7 +53,7 @@ struct MemoryShortfall {
 fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
     let limit = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     let baseline = if server.group.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
-    let backlog = server.bytes("repl-backlog-size").filter(|_| has_replicas).unwrap_or(0);
+    let backlog = if has_replicas { server.bytes("repl-backlog-size").unwrap_or(0) } else { 0 };
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }
 
@@ -75,8 +76,9 @@ fn shortfall_diagnostic(
     };
     let title = format!("`maxmemory` of `{name}` is {}, but {reason}", format_size(limit));
     let mut diagnostic = Diagnostic::new(RULE, span, title);
-    let backlog_span = server.span("repl-backlog-size");
-    if let Some(backlog_span) = backlog_span.filter(|_| limit >= baseline) {
+    if limit >= baseline
+        && let Some(backlog_span) = server.span("repl-backlog-size")
+    {
         diagnostic = diagnostic.related(backlog_span, "the backlog");
     }
     diagnostic = match limit {

@@ -87,7 +87,10 @@ pub(super) fn machine_diagnostic(
 
 fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (limit, max_memory) = (server.runtime.memory_limit?, server.max_memory()?);
-    limit_diagnostic(RULE, server, "but it is killed at").filter(|_| max_memory.value > limit.value)
+    if max_memory.value <= limit.value {
+        return None;
+    }
+    limit_diagnostic(RULE, server, "but it is killed at")
 }
 
 /// Compares a server's own limit with that of its container or unit.

@@ -24,9 +24,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of a setting that disables the slow log, limits it to zero entries, or makes it record every command.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let threshold =
-        server.span(THRESHOLD).filter(|_| server.number(THRESHOLD).is_some_and(|micros| micros <= 0));
-    threshold.or_else(|| server.span(LENGTH).filter(|_| server.number(LENGTH) == Some(0)))
+    let logs_all_or_nothing = server.number(THRESHOLD).is_some_and(|micros| micros <= 0);
+    if logs_all_or_nothing && let Some(span) = server.span(THRESHOLD) {
+        return Some(span);
+    }
+    if server.number(LENGTH) == Some(0) { server.span(LENGTH) } else { None }
 }
 
 fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {

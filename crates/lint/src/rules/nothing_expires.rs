@@ -54,7 +54,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let has_maxmemory = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
     let policy = server.enum_value(POLICY)?;
-    server.span(POLICY).filter(|_| has_maxmemory && policy.starts_with("volatile-"))
+    if has_maxmemory && policy.starts_with("volatile-") { server.span(POLICY) } else { None }
 }
 
 /// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.

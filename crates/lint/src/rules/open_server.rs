@@ -77,27 +77,30 @@ fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
 
 /// Why protected mode does not help: the span, a label for it, and a note.
 fn why_unprotected(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
-    let protected = deployment.setting(node, "protected-mode");
-    let disabled_span = protected
-        .filter(|_| protected_mode_disabled(deployment, node))
-        .and_then(|setting| setting.origin.span());
-    match (disabled_span, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT_USER))) {
-        (_, Some(user)) => (
+    if deployment.spec.users.declares(DEFAULT_USER)
+        && let Some(user) = default_user(deployment)
+    {
+        return (
             user.name.span,
             "it needs no password, and can do more than show the server's state",
             "every connection is the default user until it logs in",
-        ),
-        (Some(span), None) => (
+        );
+    }
+    if protected_mode_disabled(deployment, node)
+        && let Some(span) =
+            deployment.setting(node, "protected-mode").and_then(|setting| setting.origin.span())
+    {
+        return (
             span,
             "this lets other hosts in",
             "protected mode would refuse other hosts as long as no password is set",
-        ),
-        (None, None) => (
-            deployment.name.span,
-            "no `users` and no password",
-            "before 7.0, protected mode ends as soon as `bind` is set, and cachewright always sets it",
-        ),
+        );
     }
+    (
+        deployment.name.span,
+        "no `users` and no password",
+        "before 7.0, protected mode ends as soon as `bind` is set, and cachewright always sets it",
+    )
 }
 
 fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
@@ -123,8 +126,10 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
         return None;
     }
     if let Some(network) = server.runtime.network.filter(|network| network.value == NetworkMode::Host) {
-        let entry = (network.span, "it listens on the host's network", "listen on 127.0.0.1 only");
-        return listeners.plain.or(listeners.tls).and(Some(entry));
+        if listeners.plain.is_none() && listeners.tls.is_none() {
+            return None;
+        }
+        return Some((network.span, "it listens on the host's network", "listen on 127.0.0.1 only"));
     }
     let needs_certificate = server.config().is_some_and(|config| config.has_flag("tls-auth-clients", "yes"));
     let port =
@@ -145,7 +150,11 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let (entry, label, remedy) = public_entry(server).filter(|_| !server.runtime.has_unset_password)?;
+    // `unset-variable` reports the cause.
+    if server.runtime.has_unset_password {
+        return None;
+    }
+    let (entry, label, remedy) = public_entry(server)?;
     let title = format!("anyone who can reach {server} can use it without a password");
     let mut diagnostic = match ignored_password(server) {
         Some(variable) => {

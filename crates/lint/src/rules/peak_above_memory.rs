@@ -66,9 +66,12 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     } else {
         MEMCACHED_BYTES
     };
+    // `memory-overcommitted` reports data that exceeds the limit by itself.
     let headroom = limit.checked_sub(data)?;
+    if headroom >= overhead {
+        return None;
+    }
     limit_diagnostic(RULE, server, "which leaves too little for the process itself within")
-        .filter(|_| headroom < overhead)
 }
 
 #[cfg(test)]

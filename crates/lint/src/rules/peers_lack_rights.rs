@@ -64,9 +64,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn logins_of_peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
     let has_known_peers = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
-    let peer_logins =
-        has_known_peers.then(|| [login_of_replicas(deployment), login_of_sentinels(model, deployment)]);
-    peer_logins.into_iter().flatten().flatten()
+    let mut logins = Vec::new();
+    if has_known_peers {
+        logins.extend(login_of_replicas(deployment));
+        logins.extend(login_of_sentinels(model, deployment));
+    }
+    logins.into_iter()
 }
 
 /// Whether the ACL rule `rule` grants a command that replicas or sentinels need, and a later ACL rule revokes it.
@@ -155,12 +158,15 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
     };
     let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
         // The built-in default user has all permissions.
-        return (*name != DEFAULT_USER).then(|| {
-            let title = format!("{subject} in as `{name}`, which does not exist");
+        if *name == DEFAULT_USER {
+            return None;
+        }
+        let title = format!("{subject} in as `{name}`, which does not exist");
+        return Some(
             diagnostic(title, *span, "")
                 .help(help.as_deref().unwrap_or("declare the user on every server"))
-                .note("the login fails: \"WRONGPASS …\"")
-        });
+                .note("the login fails: \"WRONGPASS …\""),
+        );
     };
     // Another rule reports a default user that is off because others are declared.
     if !user.rules_valid || (user.derived_from.is_some() && user.name.value == DEFAULT_USER) {
@@ -177,6 +183,7 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
                 .note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
+
     let mut missing: Vec<String> = required_commands
         .iter()
         .filter(|(name, sub)| !permissions.allows(name, *sub))
@@ -258,7 +265,9 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let is_open = authentication(server, link.server.node()) == Authentication::NotRequired;
     let user = match credentials.password {
         Some(password) => credentials.user.unwrap_or(Spanned::new(DEFAULT_USER, password.origin.span()?)),
-        None => is_open.then_some(Spanned::new(DEFAULT_USER, link.span))?,
+        None if is_open => Spanned::new(DEFAULT_USER, link.span),
+        // `peers-locked-out` reports the missing password.
+        None => return None,
     };
     let required_commands: &[RequiredCommand] = match link.kind {
         LinkKind::Replication | LinkKind::FutureReplication => &REPLICA_COMMANDS,

@@ -14,11 +14,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let listeners = server.listeners().filter(|_| server.requires_login() == Some(true))?;
+    if server.requires_login() != Some(true) {
+        return None;
+    }
+    let listeners = server.listeners()?;
     let anonymous = server.runtime.probes.iter().filter_map(|probe| match probe.action {
-        ProbeAction::Cli { port, uses_tls, logs_in: false, checks_reply: Some(checks_reply) } => (Some(port)
-            == if uses_tls { listeners.tls } else { listeners.plain })
-        .then_some((probe, checks_reply)),
+        ProbeAction::Cli { port, uses_tls, logs_in: false, checks_reply: Some(checks_reply) } => {
+            // `failing-probe` reports a probe that does not reach the server at all.
+            let server_port = if uses_tls { listeners.tls } else { listeners.plain };
+            if server_port == Some(port) { Some((probe, checks_reply)) } else { None }
+        }
         _ => None,
     });
     // Any reply is enough to show that a server is alive.

@@ -20,8 +20,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let file =
-        server.runtime.config_file.as_ref().filter(|_| matches!(server.program, Program::Sentinel(_)))?;
+    if !matches!(server.program, Program::Sentinel(_)) {
+        return None;
+    }
+    let file = server.runtime.config_file.as_ref()?;
     let title =
         format!("{server} does not start: a sentinel must write to {}, which is read-only", file.display());
     let diagnostic = if_read_only(server.runtime, file, title).or_else(|| {
@@ -48,6 +50,7 @@ fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let title = format!("{server} cannot save its data: {} is read-only", dir.display());
     let mut diagnostic =
         if_read_only(server.runtime, &dir, title)?.help("make it writable, or mount a volume there");
+    // With snapshots alone, the server does start.
     if !writes_at_start {
         diagnostic.level = Level::Warning;
         diagnostic =
@@ -65,9 +68,12 @@ fn check_output(server: &HostedServer<'_>, directive: &str) -> Option<Diagnostic
 /// A diagnostic at what makes the path read-only.
 fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnostic> {
     if let Some(mount) = runtime.mount_containing(path) {
+        if !mount.is_read_only {
+            return None;
+        }
         // A drop-in on the host may add writable paths to a unit.
         let level = if runtime.is_container() { RULE.level } else { Level::Warning };
-        return mount.is_read_only.then(|| Diagnostic { level, ..Diagnostic::new(RULE, mount.span, title) });
+        return Some(Diagnostic { level, ..Diagnostic::new(RULE, mount.span, title) });
     }
     let root = runtime.read_only_root?;
     // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
@@ -75,6 +81,9 @@ fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnos
         && runtime.image.is_none_or(|image| image.volume.iter().any(|volume| path.starts_with(volume)));
     let is_on_root =
         path.has_root() && !path.starts_with("/dev") && !path.starts_with("/proc") && !may_be_volume;
+    if !is_on_root {
+        return None;
+    }
     // Only a warning: Podman and systemd add writable directories of their own.
-    is_on_root.then(|| Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, root, title) })
+    Some(Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, root, title) })
 }

@@ -21,11 +21,17 @@ const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
-        let opens_log_early = servers.target.versions.first < LOG_IN_DATA_DIR_SINCE;
-        for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
+        let mut names = vec![INCLUDE, "loadmodule"];
+        if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {
+            names.push(LOG);
+        }
+        for name in names {
             let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
-                let stream = name == LOG && stream_logfile_span(server).is_some();
-                server.span(name).filter(|_| !stream && first_relative_path(server, name).is_some())
+                // `log-file-called-stdout` reports this one.
+                if name == LOG && stream_logfile_span(server).is_some() {
+                    return None;
+                }
+                if first_relative_path(server, name).is_some() { server.span(name) } else { None }
             };
             for (span, nodes) in group_by_span(servers, relative) {
                 let Some(path) = nodes.first().and_then(|server| first_relative_path(server, name)) else {

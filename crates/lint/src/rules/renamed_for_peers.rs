@@ -38,7 +38,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(has_peers) {
         let renames = |server: &EffectiveConfig<'_>| {
             let hidden = hidden_commands(deployment, &renamed(server));
-            server.span(SETTING).filter(|_| hidden.affects_any_peer())
+            if hidden.affects_any_peer() { server.span(SETTING) } else { None }
         };
         if deployment.invalid_settings.contains(SETTING) {
             continue;
@@ -162,7 +162,10 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         .iter()
         .flatten()
         .find(|(old, new)| !new.is_empty() && !BOOTSTRAP_COMMANDS.contains(&old.as_str()));
-    if let Some((old, new)) = needed_by_sentinels.filter(|_| hidden.replicas.is_none()) {
+    // Only sentinels can learn a new name, so that is no fix if replicas or bootstrap.sh need the command too.
+    if hidden.replicas.is_none()
+        && let Some((old, new)) = needed_by_sentinels
+    {
         diagnostic = diagnostic.help(format!(
             "or give the sentinels the new name: `{SETTING} = [\"{old} {new}\"]` in the `sentinel` table"
         ));

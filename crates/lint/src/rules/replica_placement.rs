@@ -9,14 +9,14 @@ use crate::rule;
 
 rule!(builtin::REPLICA_PLACEMENT);
 
-/// Skips clusters: `model::placement` reports those.
+/// Skips clusters: `cachewright_model::placement` reports those.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid_settings.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
         if !intended && !is_cluster && (model.has_spec || spans_known_machines(model, deployment)) {
-            diagnostics.append(check_deployment(model, deployment).into_iter().collect());
+            diagnostics.extend(check_deployment(model, deployment));
         }
     }
 }

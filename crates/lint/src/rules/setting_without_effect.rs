@@ -36,6 +36,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         for (span, new) in
             EffectiveConfig::for_group(servers).flat_map(|server| dependent_settings(deployment, &server))
         {
+            // Nodes and deployments can share a line, which is needed as long as one of them uses it.
             let is_used = new.unmet.is_none();
             let dependent = by_span.entry(span).or_insert(new);
             if is_used {
@@ -70,9 +71,12 @@ fn dependent_settings<'m>(
         let setting = server.setting(name)?;
         let prerequisite = prerequisite(server, setting, eviction)?;
         // Skip unmet prerequisites that another rule already reports.
-        let unmet =
-            prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, server, prerequisite.name));
-        let cause = unmet.and_then(|_| server.span(prerequisite.name));
+        let unmet = if is_reported_elsewhere(deployment, server, prerequisite.name) {
+            None
+        } else {
+            prerequisite.unmet
+        };
+        let cause = if unmet.is_some() { server.span(prerequisite.name) } else { None };
         let dependent = DependentSetting {
             deployment: &deployment.name.value,
             name: &setting.name,
@@ -138,15 +142,23 @@ const DEPENDENT_SETTINGS: [&str; 6] = [
     "io-threads-do-reads",
 ];
 
-/// The `maxmemory-policy`, and whether `maxmemory` is above 0.
-fn eviction(server: &EffectiveConfig<'_>) -> Option<(&'static str, bool)> {
-    Some((server.enum_value("maxmemory-policy")?, server.bytes("maxmemory")? > 0))
+#[derive(Clone, Copy)]
+struct Eviction {
+    policy: &'static str,
+    has_maxmemory: bool,
+}
+
+fn eviction(server: &EffectiveConfig<'_>) -> Option<Eviction> {
+    Some(Eviction {
+        policy: server.enum_value("maxmemory-policy")?,
+        has_maxmemory: server.bytes("maxmemory")? > 0,
+    })
 }
 
 fn prerequisite(
     server: &EffectiveConfig<'_>,
     setting: &Setting,
-    (policy, has_maxmemory): (&'static str, bool),
+    Eviction { policy, has_maxmemory }: Eviction,
 ) -> Option<Prerequisite> {
     let directive = setting.directive?;
     let requires = |name: &'static str, is_met: bool, unmet: UnmetPrerequisite| {

@@ -14,7 +14,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (config, mount) = (server.redis()?, server.data_mount()?);
-    let other = mount.shared_with.filter(|_| !mount.is_read_only)?;
+    if mount.is_read_only {
+        return None;
+    }
+    let other = mount.shared_with?;
     // A subdirectory or another file name probably differs between the servers.
     let has_default = |name| config.setting(name).is_none_or(|setting| config.group.is_default(setting));
     let has_default_names = ["dbfilename", "appendfilename", "appenddirname"].into_iter().all(has_default);

@@ -32,8 +32,8 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;
         let (size, timeout) = (server.number(BACKLOG_SIZE)?, server.number(TIMEOUT)?);
-        let suggested = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
-        let suggested = format_size(u64::try_from(suggested).ok()?);
+        let rounded_up = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
+        let suggested = format_size(u64::try_from(rounded_up).ok()?);
         let title = format!(
             "the backlog of {} holds {} of writes, but a broken link is only detected after {timeout} seconds",
             describe_nodes(&nodes),
@@ -60,7 +60,9 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
     let violation_span = |server: &EffectiveConfig<'_>| {
         let ttl = server.number(BACKLOG_TTL)?;
-        server.span(BACKLOG_TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
+        // With 0, the server never frees the backlog.
+        let expires_too_soon = ttl > 0 && ttl < server.number(TIMEOUT)?;
+        if expires_too_soon { server.span(BACKLOG_TTL) } else { None }
     };
     let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
         let server = nodes.first()?;

@@ -31,7 +31,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The span of `appendfsync always`, if the server has an append-only file.
 pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let always = server.bool_equals("appendonly", true) && server.has_flag("appendfsync", "always");
-    server.span("appendfsync").filter(|_| always)
+    if always { server.span("appendfsync") } else { None }
 }
 
 #[cfg(test)]

@@ -49,7 +49,9 @@ fn diagnostic(
     if span != purpose {
         diagnostic = diagnostic.related(purpose, "the purpose is set here");
     }
-    if let Some(late_detection) = late_detection(deployment, nodes).filter(|_| deployment.has_replicas()) {
+    if deployment.has_replicas()
+        && let Some(late_detection) = late_detection(deployment, nodes)
+    {
         diagnostic = diagnostic.note(format!(
             "its unit restarts it after 5 seconds, but {late_detection}: it comes back with the old snapshot, and its replicas copy that"
         ));
@@ -59,6 +61,7 @@ fn diagnostic(
 
 /// Describes what a crash loses; `None` if snapshots are frequent enough.
 fn describe_loss(points: &[SavePoint]) -> Option<String> {
+    // Only a save point that a single change triggers limits the age of an unsaved write.
     let interval = points.iter().filter(|point| point.changes <= 1).map(|point| point.seconds).min();
     match interval {
         Some(seconds) if seconds <= MAX_SAVE_INTERVAL_SECS => None,
@@ -88,8 +91,10 @@ fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Opt
         }
         Topology::Standalone | Topology::Replicated { .. } => return None,
     };
-    (timeout > RESTART_DELAY_MS)
-        .then(|| format!("{detector} only considers it down after {timeout} milliseconds (`{name}`)"))
+    if timeout <= RESTART_DELAY_MS {
+        return None;
+    }
+    Some(format!("{detector} only considers it down after {timeout} milliseconds (`{name}`)"))
 }
 
 #[cfg(test)]

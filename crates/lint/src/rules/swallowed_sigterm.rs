@@ -15,7 +15,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // systemd signals every process of a unit.
-    let command = server.runtime.shell_parent.filter(|_| server.runtime.is_container())?;
+    if !server.runtime.is_container() {
+        return None;
+    }
+    let command = server.runtime.shell_parent?;
     let config = server.redis().filter(|config| config.persists() == Some(true))?;
     let is_main_process = server.runtime.is_last_command && server.daemonize_span().is_none();
     if !is_main_process || server.data_mount()?.storage != Storage::Persistent {

@@ -95,15 +95,16 @@ fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: Host
     let declared = kernel_setting(model, host, SYSTEM_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
     let needed: i128 = descriptor_demands(model, machines, host).map(|demand| demand.descriptor_count).sum();
-    (allowed < needed).then(|| {
-        let title = format!(
-            "the servers of `{}` may need {needed} open files in total, but it only allows {allowed} (`{SYSTEM_LIMIT}`)",
-            model.host(host).name.value
-        );
-        Diagnostic::new(RULE, declared.span, title)
+    if allowed >= needed {
+        return None;
+    }
+    let title = format!(
+        "the servers of `{}` may need {needed} open files in total, but it only allows {allowed} (`{SYSTEM_LIMIT}`)",
+        model.host(host).name.value
+    );
+    Some(Diagnostic::new(RULE, declared.span, title)
             .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{REDIS_MAXCLIENTS}` or `{MEMCACHED_CONN_LIMIT}`"))
-            .note("when none are left, servers can neither accept clients nor save their data")
-    })
+            .note("when none are left, servers can neither accept clients nor save their data"))
 }
 
 fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
@@ -116,7 +117,10 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
             (REDIS_MAXCLIENTS, config.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS))
         }
     };
-    let requested = server.written_at(option).filter(|_| needed > i128::from(limit.value))?;
+    if needed <= i128::from(limit.value) {
+        return None;
+    }
+    let requested = server.written_at(option)?;
     Some(
         Diagnostic::new(
             RULE,

@@ -26,8 +26,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
     for machine in machines(model).into_values() {
         let sum: i128 = machine.servers.iter().map(|server| server.io_threads).sum();
-        let largest = machine.servers.iter().max_by_key(|server| server.io_threads);
-        let Some(largest) = largest.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
+        if sum <= i128::from(machine.cpus.value) {
+            continue;
+        }
+        let Some(largest) = machine.servers.iter().max_by_key(|server| server.io_threads) else { continue };
+        // One line can set the threads on many machines.
         if reported.insert(largest.span) {
             diagnostics.push(diagnostic(model, &machine, largest, sum));
         }
@@ -80,6 +83,7 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
     for (index, host) in model.hosts.iter().enumerate() {
         let Some(cpus) = host.spec.cpus else { continue };
         let new = MachineThreads { cpus, host: HostId(index), servers: Vec::new() };
+        // Hosts with the same address are one machine. If they disagree, the larger number counts.
         let known = machines.get(model.machine_address(HostId(index)));
         if known.is_none_or(|known| known.cpus.value < cpus.value) {
             machines.insert(model.machine_address(HostId(index)), new);

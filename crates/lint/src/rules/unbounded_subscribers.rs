@@ -43,7 +43,8 @@ fn unlimited_pubsub_buffer_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let limit = server.output_limits()?.pubsub?;
     let has_total_limit = server.supports(TOTAL_LIMIT)
         && !matches!(server.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
-    server.span(OUTPUT_LIMITS).filter(|_| limit.hard == 0 && limit.soft == 0 && !has_total_limit)
+    let is_unlimited = limit.hard == 0 && limit.soft == 0 && !has_total_limit;
+    if is_unlimited { server.span(OUTPUT_LIMITS) } else { None }
 }
 
 #[cfg(test)]

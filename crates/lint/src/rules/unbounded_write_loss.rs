@@ -14,7 +14,10 @@ const SETTING: &str = "min-replicas-to-write";
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
-        let Some(purpose) = durable_purpose(deployment).filter(|_| fails_over) else { continue };
+        if !fails_over {
+            continue;
+        }
+        let Some(purpose) = durable_purpose(deployment) else { continue };
         let violation_span = |server: &EffectiveConfig<'_>| {
             (server.number(SETTING) == Some(0)).then(|| server.span(SETTING).unwrap_or(purpose.span))
         };

@@ -11,15 +11,19 @@ rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, 
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {
+        if !user.rules_valid {
+            continue;
+        }
         let (permissions, in_cluster) =
             (deployment.permissions(user), NodeGroup::from_deployment(deployment).in_cluster());
-        for grant in grants.into_iter().filter(|_| user.rules_valid) {
+        for grant in grants {
             let required = RequiredPermissions::new(grant, &deployment.target, in_cluster);
             let can_access = |key: &str| {
                 permissions.all_selectors().any(|selector| {
                     selector.allows_key(key, false) && selector.allows_key(key, grant.can_write)
                 })
             };
+            // Read-only key patterns need 7.0.
             let prefix = if grant.can_write || deployment.target.versions.first < Version::new(7, 0, 0) {
                 "~"
             } else {

@@ -32,10 +32,8 @@ fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnosti
     for index in
         (0..user.rules.len()).filter(|index| keyspaces().all(|name| name.span != user.rules[*index].span))
     {
-        let cancelling = cancelling_rule(deployment, user, index);
-        if let Some(cancelling) =
-            cancelling.filter(|_| !is_revoked_peer_command(model, deployment, user, &user.rules[index].value))
-        {
+        let Some(cancelling) = cancelling_rule(deployment, user, index) else { continue };
+        if !is_revoked_peer_command(model, deployment, user, &user.rules[index].value) {
             cancelled_by.entry(cancelling).or_default().push(index);
         }
     }
@@ -49,6 +47,7 @@ fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnosti
 pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize) -> Option<usize> {
     let rule = &user.rules[index].value;
     let later = || user.rules.iter().enumerate().skip(index + 1);
+    // Servers read rules from left to right, so only the last one that applies counts.
     let last = |is_relevant: &dyn Fn(&AclRule) -> bool| {
         later()
             .filter(|(_, other)| is_relevant(&other.value))

@@ -12,10 +12,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let group = NodeGroup::from_deployment(deployment);
         let has_jobs = deployment.libraries().any(|library| library.data == LibraryData::Jobs);
         for library in deployment.libraries() {
-            let found =
-                [eviction(library, group, has_jobs), persistence(library, group), timeout(library, group)];
-            diagnostics
-                .extend(found.into_iter().flatten().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+            let mut found = Vec::new();
+            found.extend(eviction(library, group, has_jobs));
+            found.extend(persistence(library, group));
+            found.extend(timeout(library, group));
+            diagnostics.extend(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }
     }
 }
@@ -51,14 +52,17 @@ fn eviction(library: Spanned<&Library>, group: NodeGroup<'_>, has_jobs: bool) ->
 fn persistence(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {
     let is_lost = library.data == LibraryData::Jobs
         && EffectiveConfig::for_group(group).all(|server| server.persists() == Some(false));
-    (is_lost && !group.nodes.is_empty()).then(|| {
+    if !is_lost || group.nodes.is_empty() {
+        return None;
+    }
+    Some(
         Diagnostic::new(
             RULE,
             library.span,
             format!("nothing is saved, so a restart loses the jobs of {}", library.title),
         )
-        .suggest("turn on the append-only file", "appendonly", true)
-    })
+        .suggest("turn on the append-only file", "appendonly", true),
+    )
 }
 
 fn timeout(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {

@@ -32,7 +32,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let is_extreme = server.has_flag(SETTING, "debug") || server.has_flag(SETTING, "nothing");
-    server.span(SETTING).filter(|_| is_extreme)
+    if is_extreme { server.span(SETTING) } else { None }
 }
 
 #[cfg(test)]

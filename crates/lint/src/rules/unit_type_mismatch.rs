@@ -47,9 +47,12 @@ fn check_forking(server: &HostedServer<'_>, unit_type: Span) -> Option<Diagnosti
         Some(config) => config.boolean("daemonize")?,
         None => server.daemonize_span().is_some(),
     };
+    if forks {
+        return None;
+    }
     let title = format!("`Type=forking` waits for {server} to go into the background, but it never does");
     let diagnostic = Diagnostic::new(RULE, server.written_at("daemonize").unwrap_or(unit_type), title);
-    (!forks).then(|| diagnostic.help("write `Type=simple` in the unit").note(TIMEOUT_NOTE))
+    Some(diagnostic.help("write `Type=simple` in the unit").note(TIMEOUT_NOTE))
 }
 
 fn check_notify(server: &HostedServer<'_>, unit_type: Span) -> Option<Diagnostic> {

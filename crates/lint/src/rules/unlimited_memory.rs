@@ -56,7 +56,7 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
         }
     };
     let zero_span = origin("maxmemory").and_then(Origin::span);
-    let policy_origin = origin("maxmemory-policy").filter(|_| policy.is_some());
+    let policy_origin = if policy.is_some() { origin("maxmemory-policy") } else { None };
     let purpose = deployment.spec.purpose.map(|purpose| purpose.span);
     // Do not point into a profile: other deployments may use it and have a limit.
     let policy_span =
@@ -91,9 +91,10 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let policy = eviction_policy(&config).and(server.written_at("maxmemory-policy"));
     let Some(limit) = server.runtime.memory_limit else {
         // An explicit `maxmemory 0` is a decision.
-        return policy
-            .filter(|_| server.is_unset("maxmemory"))
-            .and(diagnostic(config.group.deployment?, &[config]));
+        if policy.is_none() || !server.is_unset("maxmemory") {
+            return None;
+        }
+        return diagnostic(config.group.deployment?, &[config]);
     };
     let title = format!(
         "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",

@@ -74,6 +74,7 @@ fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[Host
     let peer = peers.iter().find(|peer| model.machine_address(**peer) != machine)?;
     let first = addresses.first().filter(|first| is_loopback(first))?;
     let loopback_only = addresses.iter().all(|address| is_loopback(address));
+    // Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
     let connects_from_first =
         servers.deployment.is_none() && servers.target.versions.first < BIND_SOURCE_ADDR_SINCE;
     if host.is_loopback() || !(loopback_only || connects_from_first) {
@@ -130,14 +131,17 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let (Value::Addresses(addresses), span) = (server.value("bind")?, server.span("bind")?) else {
         return None;
     };
-    (link.is_remote() && addresses.iter().all(|address| is_loopback(address))).then(|| {
-        let title = format!(
-            "`{}` cannot reach `{}`: `bind` only has loopback addresses",
-            link.client.name.value, link.server.name.value
-        );
+    if !link.is_remote() || !addresses.iter().all(|address| is_loopback(address)) {
+        return None;
+    }
+    let title = format!(
+        "`{}` cannot reach `{}`: `bind` only has loopback addresses",
+        link.client.name.value, link.server.name.value
+    );
+    Some(
         Diagnostic::new(RULE, span, title)
-            .help("make sure that it has a password, then add an address that its peers can reach")
-    })
+            .help("make sure that it has a password, then add an address that its peers can reach"),
+    )
 }
 
 /// Sentinels connect to a replica at the address that it announces.
@@ -145,25 +149,31 @@ fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
     let server = link.server.config();
     let (address, span) = (server.text("replica-announce-ip")?, server.span("replica-announce-ip")?);
     let is_discovered = matches!(link.kind, LinkKind::Monitoring(_)) && link.address.is_none();
-    (is_discovered && link.client.has_own_network() && is_loopback(address.as_bytes())).then(|| {
-        let title = format!(
-            "sentinels cannot reach or promote `{}`: it announces a loopback address",
-            link.server.name.value
-        );
-        let diagnostic = Diagnostic::new(RULE, span, title)
-            .help("announce an address that both sentinels and clients can reach");
-        Diagnostic { level: Level::Warning, ..diagnostic }
-    })
+    if !is_discovered || !link.client.has_own_network() || !is_loopback(address.as_bytes()) {
+        return None;
+    }
+    let title = format!(
+        "sentinels cannot reach or promote `{}`: it announces a loopback address",
+        link.server.name.value
+    );
+    let diagnostic = Diagnostic::new(RULE, span, title)
+        .help("announce an address that both sentinels and clients can reach");
+    Some(Diagnostic { level: Level::Warning, ..diagnostic })
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let bind = server.loopback_bind().filter(|_| server.runtime.is_alone_on_network())?;
+    if !server.runtime.is_alone_on_network() {
+        return None;
+    }
+    let bind = server.loopback_bind()?;
+    // Clients may connect through the socket, on a shared volume.
     if server.config().is_some() && !server.is_unset("unixsocket") {
         return None;
     }
     let title = format!("nothing outside its container can reach {server}: it only listens on loopback");
     let name = if server.config().is_some() { "bind" } else { "listen" };
     let diagnostic = Diagnostic::new(RULE, bind, title);
+    // The suggestion must not open a server without a password to other hosts.
     let diagnostic = if server.public_port().is_none() || server.requires_login() == Some(true) {
         diagnostic.suggest("listen on all addresses of the container", name, "0.0.0.0")
     } else {

@@ -8,7 +8,7 @@ use crate::rule;
 
 rule!(builtin::UNREPRESENTABLE);
 
-/// Only checks master names. `model::lower` uses the same rule for values that redis.conf and ACL files cannot hold.
+/// Only checks master names. Lowering uses the same rule for values that redis.conf and ACL files cannot hold.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };

@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         // `relative-path` reports relative ones.
         let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.span(SETTING).filter(|_| first_relative_path(server, SETTING).is_none())
+            if first_relative_path(server, SETTING).is_some() { None } else { server.span(SETTING) }
         };
         for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(

@@ -25,12 +25,17 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_loopback(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
-    peers.on_host(client, address).all(|(_, other)| std::ptr::eq(other, client)).then(|| {
-        let title = format!("`{}` looks for its primary in its own container", client.name.value);
+    // Containers can share a network, and then the primary may well be on loopback.
+    let is_alone = peers.on_host(client, address).all(|(_, other)| std::ptr::eq(other, client));
+    if !is_alone {
+        return None;
+    }
+    let title = format!("`{}` looks for its primary in its own container", client.name.value);
+    Some(
         Diagnostic::new(RULE, address.span, title)
             .help("use the name of the primary's service")
-            .note("each container has its own loopback address")
-    })
+            .note("each container has its own loopback address"),
+    )
 }
 
 fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
@@ -39,11 +44,14 @@ fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
         // A Service may also select a primary that is not among the inputs, and a file may get its port from a flag.
         let is_certain =
             matches!(client.network(), Network::Container(_)) && client.addresses.contains(&address.host);
-        return is_certain.then(|| {
+        if !is_certain {
+            return None;
+        }
+        return Some(
             Diagnostic::new(RULE, address.span, format!("`{name}` is a replica of itself"))
                 .help("set `replicaof` only for the replicas")
-                .note("it never syncs, and refuses writes")
-        });
+                .note("it never syncs, and refuses writes"),
+        );
     }
     let upstream = server.replicaof().filter(|upstream| {
         client.sentinel.is_some() && server.copies == 1 && upstream.value != address.value
@@ -63,15 +71,20 @@ fn check_cycle(
     server: &Peer,
     address: &Spanned<Address>,
 ) -> Option<Diagnostic> {
-    let upstream = server.replicaof().filter(|_| client.name.span < server.name.span)?;
-    std::ptr::eq(peers.resolve(server, &upstream)?.1, client).then(|| {
-        let title = format!("`{}` and `{}` are replicas of each other", client.name.value, server.name.value);
-        let diagnostic = Diagnostic::new(RULE, address.span, title)
-            .related(upstream.span, "this points back")
-            .help("remove `replicaof` from the one that has the data")
-            .note("neither syncs, and both refuse writes");
-        Diagnostic { level: Level::Warning, ..diagnostic }
-    })
+    if client.name.span >= server.name.span {
+        return None;
+    }
+    let upstream = server.replicaof()?;
+    let (_, upstream_server) = peers.resolve(server, &upstream)?;
+    if !std::ptr::eq(upstream_server, client) {
+        return None;
+    }
+    let title = format!("`{}` and `{}` are replicas of each other", client.name.value, server.name.value);
+    let diagnostic = Diagnostic::new(RULE, address.span, title)
+        .related(upstream.span, "this points back")
+        .help("remove `replicaof` from the one that has the data")
+        .note("neither syncs, and both refuse writes");
+    Some(Diagnostic { level: Level::Warning, ..diagnostic })
 }
 
 fn check_port(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {

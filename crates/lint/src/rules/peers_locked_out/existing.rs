@@ -1,4 +1,4 @@
-//! The same for existing servers, each of which has its own passwords.
+//! Checks the links between existing servers, each of which has its own passwords.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,7 @@ pub(super) fn check(peers: &Peers, diagnostics: &mut Diagnostics) {
         else {
             continue;
         };
+        // This link only exists after a failover.
         if matches!(link.kind, LinkKind::FutureReplication) {
             diagnostic.level = Level::Warning;
         }
@@ -61,21 +62,29 @@ fn diagnostic(link: &Link<'_>, span: Span, reason: &str) -> Diagnostic {
 fn check_tls(link: &Link<'_>) -> Option<Diagnostic> {
     let server = link.server.config();
     let is_tls_port = server.number("tls-port")? == i128::from(link.address.as_ref()?.port);
-    (is_tls_port && link.client.config().bool_equals("tls-replication", false)).then(|| {
+    if !is_tls_port || !link.client.config().bool_equals("tls-replication", false) {
+        return None;
+    }
+    Some(
         diagnostic(link, link.span, "it connects to a TLS port without TLS")
             .related(server.setting_or_node_span("tls-port"), "the TLS port")
-            .suggest("give it a certificate, and connect with TLS", "tls-replication", true)
-    })
+            .suggest("give it a certificate, and connect with TLS", "tls-replication", true),
+    )
 }
 
 fn check_protected_mode(link: &Link<'_>) -> Option<Diagnostic> {
     let server = link.server;
+    if server.sentinel.is_some() {
+        return None;
+    }
     // The default depends on the build, so only an explicit line counts.
-    let span = server.config().span("protected-mode").filter(|_| server.sentinel.is_none())?;
-    (link.is_remote() && refuses_other_hosts(&server.deployment, server.node())).then(|| {
-        diagnostic(link, span, "protected mode is on, and no password is set")
-            .help("set `requirepass` and `masterauth` on all servers, and give the password to sentinels and clients")
-    })
+    let span = server.config().span("protected-mode")?;
+    if !link.is_remote() || !refuses_other_hosts(&server.deployment, server.node()) {
+        return None;
+    }
+    Some(diagnostic(link, span, "protected mode is on, and no password is set").help(
+        "set `requirepass` and `masterauth` on all servers, and give the password to sentinels and clients",
+    ))
 }
 
 fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
@@ -104,15 +113,22 @@ fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
         // A sentinel ignores a failed login. A replica gives up (`syncWithMaster` in replication.c).
         let gives_up =
             user.is_none() && matches!(link.kind, LinkKind::Replication | LinkKind::FutureReplication);
-        return gives_up.then(|| {
+        if !gives_up {
+            return None;
+        }
+        return Some(
             diagnostic(link, span, "it sends a password to a server that has none")
-                .help("give all servers the same `requirepass` and `masterauth`")
-        });
+                .help("give all servers the same `requirepass` and `masterauth`"),
+        );
     }
     let sent = link.client.password_hashes.get(&password.value_span?)?;
     let accepted = accepted_passwords(server, user.map_or(DEFAULT_USER, |user| user.value))?;
     let differs = |span: &Span| server.password_hashes.get(span).is_some_and(|hash| hash != sent);
-    let expected = accepted.first().filter(|_| accepted.iter().all(differs))?;
+    // A password whose value is unknown might match, so each one must be known to differ.
+    if !accepted.iter().all(differs) {
+        return None;
+    }
+    let expected = accepted.first()?;
     Some(diagnostic(link, span, "the passwords differ").related(*expected, "it expects this one").help(help))
 }
 
@@ -121,6 +137,7 @@ fn accepted_passwords(server: &Peer, name: &str) -> Option<Vec<Span>> {
     match server.deployment.user(name) {
         Some(user) if is_passwordless(&server.deployment, user) => None,
         Some(user) => Some(user.passwords.iter().map(|password| password.span).collect()),
-        None => Some(vec![server.config().value_span("requirepass").filter(|_| name == DEFAULT_USER)?]),
+        None if name == DEFAULT_USER => Some(vec![server.config().value_span("requirepass")?]),
+        None => None,
     }
 }

@@ -45,7 +45,9 @@ fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
         return None;
     }
     let (auth_span, label) = auth_requirement(deployment)?;
-    deployment.nodes.iter().find(|node| !has_password(node))?;
+    if deployment.nodes.iter().all(has_password) {
+        return None;
+    }
     let name = &deployment.name.value;
     let title =
         format!("the replicas of `{name}` cannot log in to their primaries: they have no credentials");

@@ -34,23 +34,26 @@ pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for node in AnyNode::all(model).filter(|node| node.platform().has_containers()) {
         let mut own = settings(&node);
+        // These checks are about a whole workload, so they only run for its first node.
         if node.id().0.ends_with("-0") {
             own.extend(version(&node));
             if node.platform() == Platform::Kubernetes {
-                own.extend(names(&node).into_iter().chain(volume(&node)).chain(memcached_nodes(&node)));
+                own.extend(names(&node));
+                own.extend(volume(&node));
+                own.extend(memcached_nodes(&node));
                 found.extend(model.namespace.as_ref().and_then(namespace));
             }
         }
         found.extend(own.into_iter().map(|diagnostic| diagnostic.owned_by(node.owner())));
     }
     for deployment in &model.deployments {
-        let own = sentinels(model, deployment)
-            .into_iter()
-            .chain(survives(deployment))
-            .chain(login(deployment))
-            .chain(restart(deployment))
-            .chain(ports(deployment));
-        found.extend(own.map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+        let mut own = Vec::new();
+        own.extend(sentinels(model, deployment));
+        own.extend(survives(deployment));
+        own.extend(login(deployment));
+        own.extend(restart(deployment));
+        own.extend(ports(deployment));
+        found.extend(own.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
     }
     found
 }
@@ -82,14 +85,15 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
 fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let target = node.target();
     let span = node.config()?.group.version_span;
-    (target.engine == Engine::Redis && target.versions.first < OLDEST).then(|| {
-        let title = format!(
-            "Redis {} cannot follow the changing addresses on {}",
-            target.versions,
-            node.platform().title()
-        );
-        unsupported(span, title, "raise `version` to 6.2 or later")
-    })
+    if target.engine != Engine::Redis || target.versions.first >= OLDEST {
+        return None;
+    }
+    let title = format!(
+        "Redis {} cannot follow the changing addresses on {}",
+        target.versions,
+        node.platform().title()
+    );
+    Some(unsupported(span, title, "raise `version` to 6.2 or later"))
 }
 
 /// A label as RFC 1035 defines it.
@@ -103,23 +107,24 @@ fn is_dns_label(name: &str, max_length: usize) -> bool {
 fn names(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let is_valid =
         is_dns_label(&node.group_dir(), MAX_DNS_LABEL) && is_dns_label(node.workload(), MAX_WORKLOAD_NAME);
-    (!is_valid).then(|| {
-        let help = format!(
-            "use up to {MAX_WORKLOAD_NAME} lowercase letters, digits and `-`, and begin with a letter"
-        );
-        unsupported(
-            node.group_name().span,
-            format!("`{}` cannot be the name of a StatefulSet", node.workload()),
-            help,
-        )
-    })
+    if is_valid {
+        return None;
+    }
+    let help =
+        format!("use up to {MAX_WORKLOAD_NAME} lowercase letters, digits and `-`, and begin with a letter");
+    Some(unsupported(
+        node.group_name().span,
+        format!("`{}` cannot be the name of a StatefulSet", node.workload()),
+        help,
+    ))
 }
 
 fn namespace(name: &Spanned<String>) -> Option<Diagnostic> {
-    (!is_dns_label(name, MAX_DNS_LABEL)).then(|| {
-        let title = format!("`{}` cannot be a Kubernetes namespace", name.value.escape_debug());
-        unsupported(name.span, title, "set `namespace` to lowercase letters, digits and `-`")
-    })
+    if is_dns_label(name, MAX_DNS_LABEL) {
+        return None;
+    }
+    let title = format!("`{}` cannot be a Kubernetes namespace", name.value.escape_debug());
+    Some(unsupported(name.span, title, "set `namespace` to lowercase letters, digits and `-`"))
 }
 
 /// A save, a rewrite or a full sync writes the new file before it removes the old one.
@@ -128,19 +133,24 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let config = EffectiveConfig::for_server(deployment, server);
     let (size, needed) = (node.volume_size()?, config.bytes("maxmemory")?.saturating_mul(2));
     let declared = node.container().and_then(|container| container.volume_size);
-    (size < needed && (config.persists()? || deployment.has_replicas())).then(|| {
-        let span = declared.map_or_else(|| config.setting_or_node_span("maxmemory"), |size| size.span);
-        let title = format!(
-            "a volume of {} cannot hold two copies of the data of `{}`",
-            format_size_rounded(size),
-            deployment.name.value
-        );
-        unsupported(
-            span,
-            title,
-            format!("write `container.volume-size = \"{}gb\"` or more", needed.div_ceil(1 << 30)),
-        )
-    })
+    if size >= needed {
+        return None;
+    }
+    let writes_to_volume = config.persists()? || deployment.has_replicas();
+    if !writes_to_volume {
+        return None;
+    }
+    let span = declared.map_or_else(|| config.setting_or_node_span("maxmemory"), |size| size.span);
+    let title = format!(
+        "a volume of {} cannot hold two copies of the data of `{}`",
+        format_size_rounded(size),
+        deployment.name.value
+    );
+    Some(unsupported(
+        span,
+        title,
+        format!("write `container.volume-size = \"{}gb\"` or more", needed.div_ceil(1 << 30)),
+    ))
 }
 
 fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
@@ -156,26 +166,28 @@ fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
 fn sentinels(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
     let (own, other) = (deployment.platform(), model.sentinels_of(deployment)?.platform());
-    (own != other && !own.is_managed() && !other.is_managed()).then(|| {
-        let title = format!(
-            "`{}` runs on {}, but its sentinels on {}",
-            deployment.name.value,
-            own.title(),
-            other.title()
-        );
-        unsupported(monitor.sentinel_set.span, title, "give both the same `platform`")
-    })
+    if own == other || own.is_managed() || other.is_managed() {
+        return None;
+    }
+    let title = format!(
+        "`{}` runs on {}, but its sentinels on {}",
+        deployment.name.value,
+        own.title(),
+        other.title()
+    );
+    Some(unsupported(monitor.sentinel_set.span, title, "give both the same `platform`"))
 }
 
 fn survives(deployment: &Deployment) -> Option<Diagnostic> {
     let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
-    (deployment.platform() == Platform::Compose).then(|| {
-        unsupported(
-            survives.span,
-            "Compose runs all containers on one machine",
-            "write `survives = \"nothing\"`",
-        )
-    })
+    if deployment.platform() != Platform::Compose {
+        return None;
+    }
+    Some(unsupported(
+        survives.span,
+        "Compose runs all containers on one machine",
+        "write `survives = \"nothing\"`",
+    ))
 }
 
 /// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.
@@ -186,39 +198,38 @@ fn restart(deployment: &Deployment) -> Option<Diagnostic> {
         && deployment.has_replicas()
         && !deployment.is_cache()
         && !config.persists()?;
-    is_stuck.then(|| {
-        unsupported(
-            config.setting_or_node_span("save"),
-            format!(
-                "the primary of `{}` saves nothing, so its container cannot restart with data",
-                deployment.name.value
-            ),
-            "let it save, use `topology = \"sentinel\"`, or declare `purpose = \"cache\"` to start empty",
-        )
-    })
+    if !is_stuck {
+        return None;
+    }
+    Some(unsupported(
+        config.setting_or_node_span("save"),
+        format!(
+            "the primary of `{}` saves nothing, so its container cannot restart with data",
+            deployment.name.value
+        ),
+        "let it save, use `topology = \"sentinel\"`, or declare `purpose = \"cache\"` to start empty",
+    ))
 }
 
 fn ports(deployment: &Deployment) -> Option<Diagnostic> {
-    let first = deployment.nodes.first().filter(|_| deployment.platform() == Platform::Kubernetes)?;
+    if deployment.platform() != Platform::Kubernetes {
+        return None;
+    }
+    let first = deployment.nodes.first()?;
     let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
     let span = EffectiveConfig::for_server(deployment, other).setting_or_node_span("port");
     Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
 }
 
 fn login(deployment: &Deployment) -> Option<Diagnostic> {
-    let span = deployment
-        .spec
-        .platform
-        .filter(|platform| platform.has_containers())
-        .and(Some(deployment.name.span))?;
-    (deployment.container_login().is_none() && deployment.users.iter().all(|user| user.rules_valid)).then(
-        || {
-            let title = format!("the probes of `{}` have no user that may run `INFO`", deployment.name.value);
-            unsupported(
-                span,
-                title,
-                "add `observer = { user = \"observer\", password = { env = \"OBSERVER_PASSWORD\" } }`",
-            )
-        },
-    )
+    if !deployment.spec.platform?.has_containers() || deployment.container_login().is_some() {
+        return None;
+    }
+    // What a user with invalid rules may run is unknown.
+    if deployment.users.iter().any(|user| !user.rules_valid) {
+        return None;
+    }
+    let title = format!("the probes of `{}` have no user that may run `INFO`", deployment.name.value);
+    let help = "add `observer = { user = \"observer\", password = { env = \"OBSERVER_PASSWORD\" } }`";
+    Some(unsupported(deployment.name.span, title, help))
 }

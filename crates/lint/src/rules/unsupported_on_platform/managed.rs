@@ -24,12 +24,14 @@ pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
     for deployment in &model.deployments {
         let Some(managed) = &deployment.managed else { continue };
         let mut own = topology(deployment, managed);
-        own.extend(name(deployment, managed).filter(|_| model.has_spec));
+        if model.has_spec {
+            own.extend(name(deployment, managed));
+        }
         own.extend(deployment.users.iter().flat_map(|user| self::user(deployment, managed, user)));
-        own.extend(match deployment.platform() {
-            Platform::RedisCloud => redis_cloud(model, deployment, managed),
-            _ => Vec::from_iter(login_without_tls(deployment)),
-        });
+        match deployment.platform() {
+            Platform::RedisCloud => own.extend(redis_cloud(model, deployment, managed)),
+            _ => own.extend(login_without_tls(deployment)),
+        }
         found.extend(
             own.into_iter()
                 .map(|diagnostic| diagnostic.note(managed.service.source_note()).owned_by(&deployment.name)),
@@ -64,11 +66,10 @@ fn topology(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
         (managed.shards, service.max_shards, spec.shards.map(|shards| shards.span), "shards"),
     ];
     for (count, limit, span, noun) in limits {
-        let message = format!("{title} does not support {count} {noun}");
-        found.extend(
-            (count > limit)
-                .then(|| unsupported(span.unwrap_or(name), message, format!("it supports up to {limit}"))),
-        );
+        if count > limit {
+            let message = format!("{title} does not support {count} {noun}");
+            found.push(unsupported(span.unwrap_or(name), message, format!("it supports up to {limit}")));
+        }
     }
     if let Some(survives) =
         spec.survives.filter(|survives| survives.value != Survives::Nothing && managed.replicas == 0)
@@ -103,13 +104,14 @@ fn is_identifier(name: &str) -> bool {
 
 fn name(deployment: &Deployment, managed: &Managed) -> Option<Diagnostic> {
     let (name, service) = (&deployment.name, managed.service);
-    (!is_identifier(name) || name.len() > service.max_name_length).then(|| {
-        let help = format!(
-            "use up to {} letters, digits and single `-`, and begin with a letter",
-            service.max_name_length
-        );
-        unsupported(name.span, format!("`{}` cannot be a name on {}", name.value, service.title), help)
-    })
+    if is_identifier(name) && name.len() <= service.max_name_length {
+        return None;
+    }
+    let help = format!(
+        "use up to {} letters, digits and single `-`, and begin with a letter",
+        service.max_name_length
+    );
+    Some(unsupported(name.span, format!("`{}` cannot be a name on {}", name.value, service.title), help))
 }
 
 fn user(deployment: &Deployment, managed: &Managed, user: &User) -> Vec<Diagnostic> {
@@ -144,8 +146,8 @@ fn user(deployment: &Deployment, managed: &Managed, user: &User) -> Vec<Diagnost
         };
         found.push(unsupported(rule.span, message, help));
     }
-    let limit = if is_cloud { 1 } else { 2 };
-    found.extend(user.passwords.get(limit).map(|password| {
+    let max_passwords = if is_cloud { 1 } else { 2 };
+    found.extend(user.passwords.get(max_passwords).map(|password| {
         unsupported(
             password.span,
             format!("a user on {title} cannot have {} passwords", user.passwords.len()),
@@ -164,13 +166,14 @@ fn user(deployment: &Deployment, managed: &Managed, user: &User) -> Vec<Diagnost
 
 fn login_without_tls(deployment: &Deployment) -> Option<Diagnostic> {
     let tls = deployment.spec.managed.as_ref()?.tls.filter(|tls| !tls.value)?;
-    (!deployment.users.is_empty() || deployment.shared_settings.get("requirepass").is_some()).then(|| {
-        unsupported(
-            tls.span,
-            "ElastiCache only has users and passwords with TLS",
-            "turn on encryption in transit",
-        )
-    })
+    if deployment.users.is_empty() && deployment.shared_settings.get("requirepass").is_none() {
+        return None;
+    }
+    Some(unsupported(
+        tls.span,
+        "ElastiCache only has users and passwords with TLS",
+        "turn on encryption in transit",
+    ))
 }
 
 fn redis_cloud(model: &Model, deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
@@ -194,13 +197,13 @@ fn redis_cloud(model: &Model, deployment: &Deployment, managed: &Managed) -> Vec
             let permissions = deployment.permissions(user);
             let is_restricted =
                 permissions.enabled && !(permissions.root.all_keys && permissions.root.has_all_commands());
-            found.extend(is_restricted.then(|| {
-                unsupported(
+            if is_restricted {
+                found.push(unsupported(
                     name.span,
                     "the default user on Redis Cloud has all permissions",
                     "give this user another name",
-                )
-            }));
+                ));
+            }
         } else if let Some(other) = earlier.iter().find_map(|other| other.user(name)).filter(|other| {
             other
                 .passwords
