@@ -87,6 +87,7 @@ pub(super) fn parents(path: &str) -> impl Iterator<Item = &str> {
 
 fn first_child<'f>(files: &PathCounts<'f>, path: &str) -> Option<&'f str> {
     let dir = format!("{path}/");
+    // The paths are sorted, so those below `dir` come directly after it.
     let after = (Bound::Excluded(dir.as_str()), Bound::Unbounded);
     let (next, _) = files.range::<str, _>(after).next()?;
     next.starts_with(&dir).then_some(next)

@@ -51,7 +51,7 @@ impl MeetAddress {
 pub fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
     let setting = |name| port_setting(deployment, node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
-    let listening = tls.then(|| setting("tls-port")).flatten().unwrap_or(node.port);
+    let listening = if tls { setting("tls-port").unwrap_or(node.port) } else { node.port };
     let announced = setting(if tls { "cluster-announce-tls-port" } else { "cluster-announce-port" });
     let port = announced.unwrap_or(listening);
     let bus = setting("cluster-announce-bus-port")

@@ -83,6 +83,7 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
     let sentinels = model.sentinels.iter().find_map(|set| {
         let (.., monitor) =
             model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
+        // A failover needs the quorum, and also a majority of all sentinels to elect a leader.
         let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
         Some(json!({ "folder": super::sentinel_conf::dir_name(set), "needed": needed }))
     });
@@ -118,11 +119,14 @@ fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
             "--username",
             &user.name,
         ];
-        args.extend(matches!(deployment.topology, Topology::Cluster { .. }).then_some("--cluster-mode"));
+        if matches!(deployment.topology, Topology::Cluster { .. }) {
+            args.push("--cluster-mode");
+        }
         if let Some(tls) = node.tls() {
             args.push("--ssl");
             args.extend(tls.ca_cert_file.iter().flat_map(|file| ["--ssl-ca-certs", file.as_str()]));
         }
+        // The file must not contain the password, and can only refer to an environment variable.
         let Some(SecretRef::Env(variable)) = user.plain_password() else { continue };
         servers[format!("redis-{}", deployment.name.value)] =
             json!({ "command": "uvx", "args": args, "env": { "REDIS_PWD": format!("${{{variable}}}") } });

@@ -1,7 +1,71 @@
-//! Turns a checked model into files. The output depends only on the model and the secrets, and only [`tree`] does I/O.
+//! Turns a checked model into files, and writes them to an output directory.
 //!
-//! Validating settings is the job of `check`. Rendering fails only for custom templates, missing secrets, conflicting
-//! paths, and values that a file format cannot represent.
+//! Validating settings is the job of `cachewright-lint`, and installing the files that of `cachewright-deploy`.
+//! Rendering fails only for custom templates, missing secrets, conflicting paths, and values that a file format cannot
+//! represent.
+//!
+//! [`render_all`] and [`render_file`] take a [`Checked`] model and [`RenderOptions`], and return [`Artifact`]s or
+//! [`RenderError`]s. [`NodeLayout`] says where the files of a node are on its host.
+//!
+//! ```
+//! use std::path::Path;
+//!
+//! use cachewright_diagnostic::Diagnostics;
+//! use cachewright_model::spec::{self, MemoryFiles};
+//! use cachewright_model::{Checked, lower_layers};
+//! use cachewright_render::{RenderOptions, render_file};
+//!
+//! let text = r#"
+//! format = 1
+//! name = "shop"
+//!
+//! [hosts]
+//! cache-a = { address = "127.0.0.1" }
+//!
+//! [redis.sessions]
+//! version = "7.2"
+//! topology = "standalone"
+//! hosts = ["cache-a"]
+//! config = { hz = 20 }
+//! "#;
+//! // Commands get their model from `cachewright_lint::compile`, which also runs the rules.
+//! let files = MemoryFiles::new(&[("shop.toml", text)]);
+//! let mut diagnostics = Diagnostics::default();
+//! let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);
+//! let model = lower_layers(&mut layers, None, |_| (), &mut diagnostics).unwrap();
+//! let model = Checked::new(model, &diagnostics).unwrap();
+//!
+//! let conf = render_file(&model, &RenderOptions::default(), "sessions/cache-a/redis.conf").unwrap().unwrap();
+//! assert!(String::from_utf8_lossy(&conf.bytes).lines().any(|line| line == "hz 20"));
+//! ```
+//!
+//! # Invariants
+//!
+//! - **Same input, same bytes.** The output depends only on the model and the secrets. No time, local host name or local
+//!   path gets into a file.
+//! - **All files or none.** Only [`tree`] does I/O. It stages the output and then moves it into place, and only replaces
+//!   or removes files that a manifest lists.
+//! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/rollout.md`.
+//! - **Secrets are references**, unless [`RenderOptions::secrets`] has a source. Even then, only files for hosts get
+//!   their values. See `docs/secrets.md`.
+//!
+//! # Modules
+//!
+//! The text of the files is in `templates/`, at the root of the repository. The modules provide the data for it.
+//!
+//! | module | contains |
+//! |---|---|
+//! | `renderer`, `artifact`, `conflicts`, `manifest` | collects the files and errors of one run, and lists the files |
+//! | `server_conf`, `sentinel_conf`, `users_acl`, `memcached` | the configuration of the servers |
+//! | `start_script` | the variables of `templates/start.sh`, which is a plain script |
+//! | `unit`, `memcached_unit`, `sysconfig`, `sysctl` | systemd units, and the other files that a host needs |
+//! | `bootstrap`, `cluster_script`, `replicas_script` | the scripts that set up a cluster or replication |
+//! | `containers` | Compose and Kubernetes, which run on the usual node files through `templates/container.sh` |
+//! | `managed` | Terraform for ElastiCache, and request bodies for Redis Cloud |
+//! | [`platform_commands`] | the commands that apply the output of those platforms |
+//! | `clients`, `integrations` | the Python client, whose modules are listed there; monitoring and `.mcp.json` |
+//! | `templates`, `artifacts`, `data` | the template engine, a spec's own templates, and what those can see |
+//! | [`tree`] | the output directory |
 
 mod artifact;
 mod artifacts;
@@ -112,7 +176,11 @@ pub fn render_file(
     let files = match path.split_once('/') {
         None => render_all(model, options)?,
         Some((first, rest)) => {
-            let second = rest.split('/').next().filter(|_| options.layout == Layout::Host);
+            // In the host layout, the deployment comes after the host, except for files of the whole deployment.
+            let second = match options.layout {
+                Layout::Host => rest.split('/').next(),
+                Layout::Deployment => None,
+            };
             render_selected(model, options, |name| name == first || Some(name) == second)?
         }
     };
@@ -149,6 +217,7 @@ fn render_selected<'a>(
         memcached::emit(&mut renderer, deployment);
     }
     sysctl::SysctlFiles::new(model).emit(&mut renderer, &is_selected);
+    // This reads the node files that are rendered above, for their checksums and secrets.
     containers::emit(&mut renderer, &is_selected);
     managed::emit(&mut renderer);
     clients::emit(&mut renderer);

@@ -52,6 +52,8 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
     for error in errors {
         renderer.add_error_for_all_nodes(all_nodes, error);
     }
+
+    // These sections are the same for every sentinel, so they are rendered and their errors reported once.
     let (mut watches, mut monitor_secrets) = (Vec::new(), Vec::new());
     let mut deployments: Vec<_> = renderer.model.deployments.iter().collect();
     deployments.sort_by_key(|deployment| &deployment.name.value);
@@ -64,6 +66,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
             Err(error) => renderer.add_error_for_all_nodes(all_nodes, error),
         }
     }
+
     let (spec, name) = (comment_text(&renderer.model.name), comment_text(&set.name));
     for sentinel in &set.nodes {
         let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
@@ -148,7 +151,9 @@ fn monitor_section(
     // Settings of the deployment override the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
     if let Some(login) = &set.auth {
-        if let Some(user) = login.user.as_ref().filter(|_| !is_overridden("auth-user")) {
+        if !is_overridden("auth-user")
+            && let Some(user) = &login.user
+        {
             lines.push_args(&["auth-user", name, &user.value])?;
         }
         if !is_overridden("auth-pass") {

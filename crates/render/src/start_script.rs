@@ -48,6 +48,7 @@ fn add(
     let dir = node.group_dir();
     let location = |file| FileLocation { dir: &dir, node: Some(node.id()), file };
     let mut slots = slots_with_user_passwords(slots, users, renderer.secret_resolver.has_source());
+    // start.sh only adds the secrets that the rendered files lack.
     slots.retain(|slot| !slot.filled);
     match vars_file(renderer, node, own, &slots) {
         Ok(text) => renderer.add(
@@ -93,8 +94,11 @@ fn vars_file(
         SecretRef::Env(name) => Some(name.as_str()),
         SecretRef::File(_) => None,
     });
-    let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
-    lines.extend((!names.is_empty()).then(|| format!("take_secrets {}", names.join(" "))));
+    let names: BTreeSet<&str> = names.collect();
+    if !names.is_empty() {
+        let names: Vec<&str> = names.into_iter().collect();
+        lines.push(format!("take_secrets {}", names.join(" ")));
+    }
     Ok(lines.join("\n") + "\n" + &assignments(common.into_iter().chain(own))?)
 }
 
@@ -106,7 +110,7 @@ pub(super) fn assignments(
 
 /// Each entry is on a line of its own.
 pub(super) fn list(entries: impl IntoIterator<Item = String>) -> String {
-    let entries = Vec::from_iter(entries);
+    let entries: Vec<String> = entries.into_iter().collect();
     if entries.len() > 1 { format!("\n{}\n", entries.join("\n")) } else { entries.concat() }
 }
 
@@ -135,7 +139,7 @@ fn secret_row(slot: &SecretSlot, rewrite: RewriteQuoting) -> String {
 fn initial_primary(deployment: &Deployment) -> Option<&Node> {
     match &deployment.topology {
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            deployment.nodes.get(*primary).filter(|_| deployment.nodes.len() > 1)
+            if deployment.nodes.len() > 1 { deployment.nodes.get(*primary) } else { None }
         }
         Topology::Standalone | Topology::Cluster { .. } => None,
     }
@@ -198,7 +202,7 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
             follows.map(|primary| replication_address(renderer, deployment, primary)).unwrap_or_default(),
         ),
         ("peers", peer_addresses(renderer, deployment, node)),
-        ("moves", port_moves(renderer, primary.map(|_| deployment))),
+        ("moves", if primary.is_some() { port_moves(renderer, [deployment]) } else { String::new() }),
         // With a configuration file, Redis 6.0 has no default save points.
         ("default_save", facts("save").and_then(|save| save.default).unwrap_or_default().to_owned()),
         ("aof_is_one_file", flag(facts("appenddirname").is_none())),

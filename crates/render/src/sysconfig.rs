@@ -38,7 +38,7 @@ pub(super) fn render_sysconfig(
     let mut variables = String::new();
     let user = deployment.spec.service.as_ref().and_then(|service| service.user.as_ref());
     for (variable, option, _, default) in VARIABLES {
-        let declared = user.filter(|_| option == "user").map(|user| user.value.0.as_str());
+        let declared = if option == "user" { user.map(|user| user.value.0.as_str()) } else { None };
         let value = option_value(node, option).or(declared).unwrap_or(default);
         let line = write_variable(variable, value);
         variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable(option, cause))?);

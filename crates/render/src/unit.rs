@@ -129,6 +129,7 @@ fn render_unit(
         prepare: &word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
         start: &[service.binary.as_str(), " ", &file, if is_sentinel { " --sentinel" } else { "" }].concat(),
         dirs: unit_dirs(model, node).map_err(|cause| RenderErrorKind::unrepresentable("dir", cause))?,
+        // After a timeout, systemd would kill the server in the middle of its last save.
         stop: if saves { Some("infinity".to_owned()) } else { stop_timeout(config) },
         saves,
         files: (clients + Service::RESERVED_FDS + bus_links).max(Service::MIN_OPEN_FILES),
@@ -181,7 +182,8 @@ fn saves_on_shutdown(server: &EffectiveConfig<'_>) -> bool {
 /// A longer timeout than systemd's default, if the server may wait longer for its replicas.
 fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
     let wait = number_setting(server, "shutdown-timeout")?;
-    (wait + STOP_MARGIN_SECONDS > DEFAULT_STOP_SECONDS).then(|| (wait + STOP_MARGIN_SECONDS).to_string())
+    let needed = wait + STOP_MARGIN_SECONDS;
+    if needed > DEFAULT_STOP_SECONDS { Some(needed.to_string()) } else { None }
 }
 
 /// The directories that it writes to, apart from its data directory.

@@ -52,6 +52,7 @@ impl UnitDirs {
                 None => writable.push(dir.as_str()),
             }
         }
+
         let all = || data.iter().chain(&written);
         let is_in_home =
             |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_at_or_below(path, home));
@@ -61,6 +62,7 @@ impl UnitDirs {
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
             writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
             required: writable.iter().map(|dir| (*dir).to_owned()).collect(),
+            // `ProtectHome=` and `PrivateTmp=` would hide these paths from the server.
             protect_home: match (all().any(is_in_home), read.iter().any(is_in_home)) {
                 (true, _) => "no",
                 (false, true) => "read-only",

@@ -77,6 +77,7 @@ pub fn password_index(rules: &[AclRule]) -> usize {
     let is_on_or_off = |rule: &AclRule| matches!(rule, AclRule::On | AclRule::Off);
     match rules.iter().rposition(resets_passwords) {
         Some(index) => index + 1,
-        None => usize::from(rules.first().is_some_and(is_on_or_off)),
+        None if rules.first().is_some_and(is_on_or_off) => 1,
+        None => 0,
     }
 }

@@ -86,6 +86,7 @@ struct Pod {
     arguments: Option<Vec<String>>,
     /// The names of its rendered files.
     files: Vec<String>,
+    /// Covers its files and the scripts, so that Compose replaces the container when one of them changes.
     checksum: String,
 }
 
@@ -111,6 +112,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
     for node in &nodes {
         variables::emit(renderer, node);
     }
+    // memcached runs without the scripts.
     if nodes.iter().any(|node| node.config().is_some()) {
         renderer.add_global("container.sh", SCRIPT_MODE, SCRIPT);
         renderer.add_global("start.sh", SCRIPT_MODE, start_script::SCRIPT);
@@ -140,9 +142,10 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
                 render(renderer, &format!("{file}.j2"), &workloads),
             );
         }
-        for group in
-            workloads.chunk_by(|a, b| a.group == b.group).filter(|_| platform == Platform::Kubernetes)
-        {
+        if platform != Platform::Kubernetes {
+            continue;
+        }
+        for group in workloads.chunk_by(|a, b| a.group == b.group) {
             let location = FileLocation { dir: &group[0].group, node: None, file: "kubernetes.yaml" };
             match render(renderer, "kubernetes.yaml.j2", group) {
                 Ok(text) => {
@@ -208,7 +211,12 @@ impl Workload {
                 .any(|deployment| deployment.spec.survives.is_some_and(|own| own.value == *failure))
         };
         let is_sentinel = matches!(first, AnyNode::Sentinel(..));
-        let monitored = deployments.iter().filter(|_| is_sentinel).flat_map(|deployment| &deployment.nodes);
+        let mut waits_for = Vec::new();
+        if is_sentinel {
+            for deployment in &deployments {
+                waits_for.extend(deployment.nodes.iter().map(|node| node.id.0.clone()));
+            }
+        }
         Workload {
             name: first.workload().to_owned(),
             group: first.group_dir(),
@@ -224,7 +232,7 @@ impl Workload {
             survives: [Survives::Zone, Survives::Host].into_iter().find(is_survived).map(Survives::name),
             has_peers: is_sentinel
                 || deployments.iter().any(|deployment| !matches!(deployment.topology, Topology::Standalone)),
-            waits_for: monitored.map(|node| node.id.0.clone()).collect(),
+            waits_for,
             pods,
         }
     }

@@ -29,14 +29,20 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         }
         AnyNode::Memcached(..) => return,
     };
-    let tls_options =
-        TLS_OPTIONS.into_iter().filter_map(|(option, setting)| Some([option, config.text(setting)?]));
-    let tls_options = std::iter::once("--tls").chain(tls_options.flatten()).filter(|_| uses_tls(tls));
+    let mut tls_options = Vec::new();
+    if uses_tls(tls) {
+        tls_options.push("--tls".to_owned());
+        for (option, setting) in TLS_OPTIONS {
+            if let Some(path) = config.text(setting) {
+                tls_options.extend([option.to_owned(), path.to_owned()]);
+            }
+        }
+    }
     let mut variables = vec![
         ("program", format!("{engine}-server")),
         ("client", client_binary(engine).to_owned()),
         ("port", if uses_tls(tls) { node.client_port() } else { node.node().port }.to_string()),
-        ("tls_options", list(tls_options.map(str::to_owned))),
+        ("tls_options", list(tls_options)),
     ];
     variables.extend(own);
     let (dir, name) = (node.group_dir(), comment_text(&node.name()));
@@ -75,7 +81,9 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
         Topology::Standalone => {}
         // Nothing would promote a replica, so the primary would wait forever.
         Topology::Replicated { .. } => {
-            variables.extend(deployment.is_cache().then(|| ("start_option", "--start-empty".to_owned())));
+            if deployment.is_cache() {
+                variables.push(("start_option", "--start-empty".to_owned()));
+            }
         }
         Topology::Sentinel { monitor, .. } => {
             let set = model.sentinels_of(deployment);

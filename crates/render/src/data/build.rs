@@ -109,9 +109,12 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
             cluster_bus: tls.cluster_bus,
         });
         let (primary, shard) = deployment.topology.primary_and_shard(index);
-        data.role = Some(if primary == index { "primary" } else { "replica" });
-        data.primary =
-            deployment.nodes.get(primary).filter(|_| primary != index).map(|primary| primary.id.0.clone());
+        if primary == index {
+            data.role = Some("primary");
+        } else {
+            data.role = Some("replica");
+            data.primary = deployment.nodes.get(primary).map(|primary| primary.id.0.clone());
+        }
         data.shard = shard.map(|shard| shard.id.0);
         data.slots = shard.map(|shard| shard.slots.to_string());
         data

@@ -254,6 +254,7 @@ fn tag(model: &Model, tag: &cachewright_model::Tag, grants: &[Grant<'_>]) -> Tag
     TagData {
         name: tag.name.clone(),
         key: parts(&tag.key).chain([KeyPartData { kind: "text", text: tag.suffix() }]).collect(),
+        // One keyspace without a `ttl` is enough for the tag to have none.
         ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
         family: tag.family_key.clone(),
         writes: written().next().is_some(),

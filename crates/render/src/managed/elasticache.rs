@@ -96,6 +96,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     let ids = selected
         .iter()
         .map(|(deployment, _)| (deployment.name.to_ascii_lowercase(), deployment.name.value.clone()));
+    // Variable names lose punctuation and IDs lose case, so two names in the spec can become one.
     let conflict = name_conflict(&secrets).or_else(|| name_conflict(&ids.collect()));
     let secrets = secrets.into_iter().map(|(name, reference)| SecretVariable { name, reference }).collect();
     let caches: Result<_, _> =

@@ -18,12 +18,15 @@ const POLICY: &str = "maxmemory-policy";
 
 /// `maxmemory` of all shards, rounded up to the API's tenths of a gigabyte. `None` if the plan determines it.
 pub fn dataset_gigabytes(deployment: &Deployment) -> Option<f64> {
+    if deployment.is_essentials() {
+        return None;
+    }
     let bytes = EffectiveConfig::for_server(deployment, deployment.nodes.first()?).bytes("maxmemory")?;
     let total = u128::from(bytes) * deployment.primary_count() as u128;
     // `import` rounds up to whole megabytes for each shard, which must not add a tenth.
     let tenths =
         (total.saturating_sub((deployment.primary_count() as u128) << 20) * 10).div_ceil(1 << 30).max(1);
-    (!deployment.is_essentials()).then(|| f64::from(u32::try_from(tenths).unwrap_or(u32::MAX)) / 10.0)
+    Some(f64::from(u32::try_from(tenths).unwrap_or(u32::MAX)) / 10.0)
 }
 
 pub(super) fn emit(renderer: &mut Renderer<'_>) {
@@ -33,6 +36,8 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
         let (create, update) = database(deployment, managed);
         add(renderer, &format!("databases/{name}.create"), Ok(create));
         add(renderer, &format!("databases/{name}.update"), Ok(update));
+
+        // The policy is part of the request body. The other parameters are set with `CONFIG SET`.
         let settings = managed.parameters.iter().filter(|value| value.parameter.name != POLICY);
         let commands: String = settings
             .flat_map(|value| {
@@ -52,6 +57,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
                 commands,
             );
         }
+
         let table = deployment.spec.managed.as_ref();
         let ids = json!({
             "subscriptionId": table.and_then(|table| table.subscription),
@@ -68,6 +74,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
             roles.entry(&user.name).or_default().push(json!({ "ruleName": rule, "databases": [ids] }));
         }
     }
+    // Users and roles belong to the account, so each role has the rules for all of its databases.
     for (name, rules) in roles {
         add(renderer, &format!("roles/{name}"), Ok(json!({ "name": name, "redisRules": rules })));
         add(renderer, &format!("users/{name}"), Ok(json!({ "name": name, "role": name })));
@@ -97,7 +104,9 @@ fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
     update["enableDefaultUser"] =
         deployment.user("default").is_none_or(|user| deployment.can_log_in(user)).into();
     create["redisVersion"] = managed.version.version.to_string().into();
-    if let Some(port) = deployment.spec.port.filter(|_| !deployment.is_essentials()) {
+    if !deployment.is_essentials()
+        && let Some(port) = deployment.spec.port
+    {
         create["port"] = port.value.0.into();
     }
     (create, update)

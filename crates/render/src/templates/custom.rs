@@ -141,10 +141,15 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
     let mut queue: Vec<&str> =
         custom.artifacts.iter().map(|artifact| artifact.template.value.as_str()).collect();
     let mut used: BTreeSet<&str> = BTreeSet::new();
-    let mut computed = false;
+    // If a name is only known at render time, any template may be in use.
+    let mut has_dynamic_includes = false;
     while let Some(name) = queue.pop() {
-        let Some(file_uses) = uses.get(name).filter(|_| used.insert(name)) else { continue };
-        computed |= file_uses.has_dynamic_includes;
+        let Some(file_uses) = uses.get(name) else { continue };
+        // Templates can include each other.
+        if !used.insert(name) {
+            continue;
+        }
+        has_dynamic_includes |= file_uses.has_dynamic_includes;
         queue.extend(&file_uses.templates);
     }
     let mut diagnostics = Vec::new();
@@ -159,7 +164,7 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
             diagnostics.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
                 "write settings under `config`, change units with `systemctl edit`, and render further files with `[artifacts]`; then remove the file",
             ));
-        } else if !computed {
+        } else if !has_dynamic_includes {
             let title = format!("nothing uses the template `{name}`");
             diagnostics.push(
                 Diagnostic::new(builtin::UNUSED_TEMPLATE, span, title)

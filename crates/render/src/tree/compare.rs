@@ -114,6 +114,7 @@ pub(super) fn compare_dir<'a>(
             Ok(Some((bytes, _))) if previous.origin(path, &bytes) == FileOrigin::Rendered => {
                 comparison.obsolete.insert(path.to_owned());
             }
+            // It is no longer what we wrote, so it is not ours to delete.
             Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
                 comparison.obsolete_but_edited.push(path.to_owned());
             }

@@ -94,6 +94,7 @@ fn parse(bytes: &[u8]) -> Result<StoredManifest, String> {
             manifest.format
         ));
     }
+    // A manifest can come from a pull request, and the files that it lists may be deleted.
     match manifest.files.iter().find(|entry| !is_output_path(&entry.path)) {
         Some(entry) => Err(format!("`{}` is outside the folder", entry.path.escape_debug())),
         None => Ok(manifest),

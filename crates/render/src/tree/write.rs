@@ -40,6 +40,7 @@ pub fn write<'a>(
 
     // The next run removes whatever this cleanup leaves behind.
     let _ = remove_all(&dir, &staging_dir());
+    // After a failure, the next run needs the pending manifests to recognize the files that were already moved.
     if result.is_ok() || pending_manifests(&dir).is_ok_and(|pending| pending.is_empty()) {
         let _ = remove_all(&dir, WORK_DIR);
     }
@@ -71,6 +72,7 @@ fn update<'a>(
     for file in &comparison.changed {
         stage(dir, file.new).map_err(dir.io_error_context("write", &file.new.path))?;
     }
+    // A missing permission must show now, while the output is still untouched.
     let obsolete = comparison.obsolete.iter().map(String::as_str);
     for path in paths_to_rename(dir, &comparison).into_iter().chain(obsolete).map(parent) {
         accessat(&dir.handle, path, Access::WRITE_OK | Access::EXEC_OK, AtFlags::empty())
