@@ -61,6 +61,7 @@ impl InputFormat {
         if name.starts_with("kustomization.") || is_json_manifest(text) {
             return Some(Self::Kubernetes);
         }
+        // A kubeconfig also has `kind` and `apiVersion`, but it holds credentials.
         if has_top_key("kind") && (has_top_key("apiVersion") || has_top_key("metadata")) {
             return (!has_top_key("clusters") && !has_top_key("users")).then_some(Self::Kubernetes);
         }
@@ -94,6 +95,7 @@ fn is_json_manifest(text: &str) -> bool {
 fn is_dockerfile(text: &str) -> bool {
     let is = |line: &str, name: &str| first_word(line).eq_ignore_ascii_case(name);
     let mut lines = code_lines(text).peekable();
+    // Python has `from a import b`.
     lines.peek().is_some_and(|line| is(line, "FROM") || is(line, "ARG"))
         && lines.any(|line| is(line, "FROM") && !line.contains(" import "))
 }

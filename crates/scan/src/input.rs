@@ -107,6 +107,7 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
     let (mut loader, mut servers, mut seen) = (Loader::new(&files), Vec::new(), BTreeSet::new());
     for (group, _) in found.stacks {
         let mut more = group.read_into(&mut loader);
+        // Compose projects can share a base file, and with it a server.
         more.retain(|server| !seen.contains(&server.declaration));
         seen.extend(more.iter().map(|server| server.declaration.clone()));
         servers.extend(more);

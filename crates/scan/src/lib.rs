@@ -1,9 +1,76 @@
-//! Reads the servers that a team already has, and converts them into spec tables whose spans point into the team's
-//! files. Deciding what is wrong with them is left to `check`.
+//! Reads the servers that a team already has: in configuration files, Compose projects, Kubernetes manifests, Helm
+//! values, Dockerfiles, Ansible tasks, systemd units and Terraform, or from what a running server reports. It checks
+//! them without a spec, and converts them into one.
+//!
+//! The rules are in `cachewright_lint`, and the spec language is in `cachewright_model`. Nothing here runs a script
+//! that it finds, changes a server, or prints.
+//!
+//! ```
+//! use cachewright_model::spec::Date;
+//! use cachewright_scan::Stack;
+//! use cachewright_scan::existing::check_stack;
+//!
+//! let compose = "
+//! services:
+//!   cache:
+//!     image: redis:7.2
+//!     command: redis-server --maxmemroy 1gb
+//! ";
+//! let stack = Stack::from_memory(&[("compose.yaml", compose)]);
+//! let checked = check_stack(&stack, None, Date { year: 2026, month: 1, day: 1 });
+//!
+//! // The finding points into the Compose file.
+//! let typo = checked.diagnostics.iter().find(|found| found.rule.name == "unknown-directive").unwrap();
+//! assert_eq!(checked.sources.slice(typo.span().unwrap()), "maxmemroy");
+//! ```
+//!
+//! # Main types
+//!
+//! - [`Stack`]: the servers whose files belong together, each an [`ExistingServer`].
+//! - [`Input`](input::Input): a path from the command line, which is either a spec or a stack.
+//! - [`CheckRun`](check::CheckRun): the result of `check` for all of its paths.
+//! - [`ImportedSpec`](import::ImportedSpec): a generated spec, with what the user has to review.
+//! - [`ConfinedReader`](files::ConfinedReader): reads inputs, and the files that they refer to.
+//!
+//! # From files to findings
 //!
 //! ```text
-//! readers/ ──► process/ ──► ExistingServer ──► to_spec/
+//! discover ──► readers ──► process ──► server ──► Stack ─┬─► existing ──► locate    findings
+//!                 │                                 ▲    └─► import                 a spec
+//!                 └──► managed ─────────────────────┘
 //! ```
+//!
+//! 1. `discover` walks the tree, and groups the files that belong together. `format` and `kind` recognize a file, and
+//!    `unsupported` recognizes those that define a server but that we cannot read.
+//! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
+//!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` turns
+//!    Terraform and API responses directly into the tables of a spec.
+//! 3. [`existing`] lowers each server as a spec in memory, with tables from `to_spec`. It runs the rules on each server
+//!    alone, and then on those that work together.
+//! 4. `locate` moves findings and fixes to the user's files, and removes confidential values.
+//!
+//! [`check`] runs these steps for a repository. [`import`] converts a stack with `to_spec`, compiles the result, and
+//! compares it with the stack. The commands `diff` and `upgrade` compare two imports.
+//!
+//! # Invariants
+//!
+//! - **A pull request is hostile input.** Every path that an input names goes through the reader in [`files`], and no
+//!   read error quotes a file. See docs/secrets.md.
+//! - **Text keeps its origin.** It is passed around as `MappedText`, a string with a source map. Each part has a span in
+//!   a real file and a `Provenance`: verbatim (a fix may edit it), derived, confidential (never printed) or unknown (a
+//!   placeholder). Converting it to a `String` loses both.
+//! - **Unknown is named.** What cannot be followed becomes an `Unknown` with the narrowest scope that is true. Rules
+//!   skip unknown settings as they skip invalid ones, and the server is reported as partly checked.
+//!
+//! # Where to change what
+//!
+//! | to add | edit |
+//! |---|---|
+//! | an input format | a reader in `readers/`, its `InputFormat` in `format.rs`, its file names in `discover/classify.rs` |
+//! | an image | `schemas/images.toml` |
+//! | a command in start scripts | `schemas/shell.toml` |
+//! | an operator | its templates in `schemas/operators.toml`, and a file in `readers/kubernetes/operators/` |
+//! | the API of a managed service | a reader in `managed/` |
 
 pub mod check;
 mod discover;
@@ -34,5 +101,9 @@ pub use self::managed::{engine_defaults, stack_from_account};
 pub(crate) use self::readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;
-pub use self::to_spec::*;
+pub use self::to_spec::ImportedSecrets;
+pub(crate) use self::to_spec::{
+    ImportedInstance, SpecDraft, as_text, assume_primary_addresses, build_skeleton, find_server,
+    read_memcached_options, same_value, set_path, set_path_with_span, single_server_spec, source_span,
+};
 pub(crate) use self::unsupported::UnsupportedFormat;

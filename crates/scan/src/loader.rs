@@ -162,6 +162,7 @@ impl RepositoryFiles for MemoryFiles {
     }
 
     fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
-        self.list(dir).ok().filter(|_| self.read(dir).is_err())
+        let is_file = self.read(dir).is_ok();
+        if is_file { None } else { self.list(dir).ok() }
     }
 }

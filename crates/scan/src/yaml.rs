@@ -45,13 +45,17 @@ pub(super) enum YamlError {
 impl Yaml {
     /// Parses every document of a stream.
     pub(super) fn parse(text: &MappedText) -> Result<Vec<Yaml>, YamlError> {
-        let (mut text, mut repairs) = (text.clone(), 0..MAX_REPAIRS);
+        let (mut text, mut repairs) = (text.clone(), 0);
         loop {
             match Self::parse_strictly(&text)? {
                 Ok(documents) => return Ok(documents),
                 Err(offset) => {
                     let error = YamlError::Syntax(text.slice(offset..offset + 1).span());
-                    text = repairs.next().and_then(|_| repair(&text, offset)).ok_or(error)?;
+                    if repairs == MAX_REPAIRS {
+                        return Err(error);
+                    }
+                    repairs += 1;
+                    text = repair(&text, offset).ok_or(error)?;
                 }
             }
         }
@@ -215,6 +219,7 @@ impl TreeBuilder {
             }
             _ => return Ok(()),
         }
+        // The parser numbers anchors from 1.
         if anchor != 0 {
             self.anchors.insert(anchor, tree.clone());
         }
@@ -222,6 +227,7 @@ impl TreeBuilder {
             self.documents.push(tree.root);
             return Ok(());
         };
+        // An alias shares its subtree and costs nothing here, but readers walk every copy.
         (parent.nodes, parent.depth) = (parent.nodes + tree.nodes, parent.depth.max(tree.depth + 1));
         siblings.push(tree.root);
         if parent.nodes > MAX_NODES || parent.depth > MAX_DEPTH {

@@ -27,6 +27,7 @@ pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Comp
         }
     }
     let mut checked = check(&stack);
+    // The unknown above only keeps rules from reporting what another file may set. It is not a finding itself.
     let is_at_fragment = |diagnostic: &Diagnostic| {
         diagnostic.span().is_some_and(|span| {
             fragments.iter().any(|fragment| (fragment.source, fragment.start) == (span.source, span.start))

@@ -59,6 +59,7 @@ impl CheckRun {
                 row.release.map(|release| release.to_string()),
             )
         };
+        // `dedup` keeps the first row, so the lowest coverage must come first.
         rows.sort_by_cached_key(|row| (key(row), std::cmp::Reverse(row.coverage)));
         rows.dedup_by_key(|row| key(row));
         rows
@@ -69,9 +70,12 @@ impl ServerRow {
     fn new(name: &str, span: Span, sources: &Sources) -> Self {
         let position = sources.locate(span);
         // A file is named after its path, which has a column of its own.
-        let short_name = name.rsplit('/').next().filter(|_| position.file.starts_with(name));
+        let short_name = match name.rsplit_once('/') {
+            Some((_, file_name)) if position.file.starts_with(name) => file_name,
+            _ => name,
+        };
         ServerRow {
-            name: short_name.unwrap_or(name).to_owned(),
+            name: short_name.to_owned(),
             copies: 1,
             release: None,
             is_release_assumed: false,

@@ -69,6 +69,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
             checked.diagnostics.retain_mut(|diagnostic| diagnostic.rule != builtin::PARTLY_CHECKED);
             checked.servers.clear();
         }
+        // Advice for production does not apply to files for development, unless the user asked for that very file.
         silence::silence(&mut checked, |diagnostic, sources| {
             let file = diagnostic.span().map(|span| Path::new(&sources.get(span.source).name));
             let mut files = file.into_iter().chain([group.name()]);

@@ -82,7 +82,10 @@ fn classify_unrelated_yaml(path: &Path, text: &str) -> Option<FileClass> {
         || ["compose", "kustomization"].iter().any(|name| file_name(path).contains(name))
         || text.contains("services:")
         || COMPANION_KINDS.iter().any(has_kind);
-    let format = may_matter.then(|| InputFormat::detect(path, text))??;
+    if !may_matter {
+        return None;
+    }
+    let format = InputFormat::detect(path, text)?;
     // Only the file or the variable that it refers to may name the server.
     let is_indirect = format == InputFormat::Compose
         && ["include:", "extends:", "build:", "image: $", "image: \"$"].iter().any(|key| text.contains(key));

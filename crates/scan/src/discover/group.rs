@@ -61,6 +61,7 @@ impl Group {
                 server.may_be_outdated = true;
             }
         }
+        // No server was found, but a mistake may be what hides it. Keep the findings in files that suggest one.
         if stack.servers.is_empty() && !self.is_named() && self.format() != InputFormat::Elasticache {
             let is_relevant = self.inputs.iter().any(|input| mentions_server(&*input.text));
             let names_image =
@@ -71,10 +72,12 @@ impl Group {
                     || diagnostic.span().is_some_and(has_server)
             });
         }
-        (!stack.servers.is_empty()
-            || self.format() == InputFormat::Elasticache
-            || !stack.diagnostics.is_empty())
-        .then_some((self, stack))
+        // The caches of ElastiCache are not among the servers of a stack.
+        let is_empty = stack.servers.is_empty() && self.format() != InputFormat::Elasticache;
+        if is_empty && stack.diagnostics.is_empty() {
+            return None;
+        }
+        Some((self, stack))
     }
 
     pub(super) fn real_paths(&self) -> impl Iterator<Item = PathBuf> {
@@ -157,6 +160,9 @@ fn unit_with_configs(unit: &InputText, all: &[InputText]) -> Group {
 
 /// The directory of the set that a configuration file may belong to. Named files are all one set.
 fn set_dir(input: &InputText) -> Option<&Path> {
+    if input.is_named {
+        return None;
+    }
     let is_node_dir = |dir: &&Path| {
         let name = file_name(dir);
         let role =
@@ -165,7 +171,7 @@ fn set_dir(input: &InputText) -> Option<&Path> {
         name.ends_with(|c: char| c.is_ascii_digit()) || role.is_some_and(|role| NODE_WORDS.contains(&role))
     };
     let node_dir = input.path.ancestors().skip(1).take(2).find(is_node_dir);
-    (!input.is_named).then(|| parent(node_dir.unwrap_or(&input.path)))
+    Some(parent(node_dir.unwrap_or(&input.path)))
 }
 
 /// Drops each group whose files another one has used. Of groups that include each other, the first is kept.

@@ -115,6 +115,8 @@ impl Discovery {
         excludes: &Excludes,
     ) -> Result<Vec<InputText>, FileError> {
         let entries = reader.walk(dir, excludes, is_candidate, classify)?;
+        // Two passes, because whether a file counts depends on the files around it: what `render` wrote is checked
+        // through its spec, and a companion only matters beside an input of its format.
         let (mut output_dirs, mut input_dirs) = (Vec::new(), BTreeSet::new());
         for (path, class) in &entries {
             match class {
@@ -161,6 +163,7 @@ impl Discovery {
         self.skipped.extend(inputs.into_iter().filter(|input| input.is_named).map(|input| input.path));
         self.unread
             .retain(|file| !self.stacks.iter().any(|(group, stack)| file.is_template_of(group, stack)));
+        // One finding for each chart or module, and none for a file that a stack has already read.
         self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));
     }
 }

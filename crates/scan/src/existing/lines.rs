@@ -41,6 +41,7 @@ impl ServerCheck<'_> {
                 let Some(problem) = &verdict.problem else { continue };
                 let (span, line) =
                     (Sources::span(*source, verdict.span.range()), doc.directive(verdict.line - 1));
+                // The first line that needs something missing is reported. The others have the same cause.
                 let is_mistake = match problem {
                     LineError::NoSuchPrimary => {
                         let name = line.and_then(|line| line.args.get(1));

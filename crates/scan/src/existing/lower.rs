@@ -60,6 +60,7 @@ impl ServerCheck<'_> {
             }
             model
         });
+        // The other findings are about the spec that we generated, which the user never sees.
         diagnostics.retain_mut(|diagnostic| diagnostic.rule.needs == Needs::Settings);
         diagnostics.extend(
             syntax_errors

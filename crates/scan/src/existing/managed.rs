@@ -49,6 +49,7 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
         }
         let is_version_unknown = cache.is_unknown(Property::Version.name());
         found.retain_mut(|diagnostic| {
+            // Fixes are edits of a spec, and cannot be applied to Terraform.
             (diagnostic.fix, diagnostic.notation) =
                 (None, Some(Notation { syntax: Syntax::Terraform, layout: ArgLayout::Inline, place: None }));
             is_relevant(diagnostic, is_version_unknown)

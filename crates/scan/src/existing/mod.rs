@@ -1,5 +1,5 @@
 //! Checks existing servers: each one alone, as a spec in memory, and then those that work together. Reading their
-//! files is left to `import`.
+//! files is left to `readers`.
 
 mod lines;
 mod lower;

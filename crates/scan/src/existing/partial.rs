@@ -59,6 +59,7 @@ impl ServerCheck<'_> {
     /// Removes the findings about single lines that an unknown value, edit or release could explain.
     pub(super) fn drop_uncertain_errors(&self, target: &Target, result: &mut ServerResult) {
         let ServerResult { diagnostics, unknowns, choice, .. } = result;
+        // If a script may edit any line, or the release is a substitute, only an obvious typo is certainly wrong.
         let only_typos =
             self.has_unknown(&UnknownScope::AnyLine) || choice.certainty == Certainty::Substitute;
         diagnostics.retain_mut(|diagnostic| {

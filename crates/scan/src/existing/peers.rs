@@ -52,14 +52,16 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
             model.sentinels.iter().all(|set| !set.invalid_settings.contains(name))
         })
     };
-    let id = server
-        .sentinel_lines("myid")
-        .last()
-        .filter(|_| is_known("myid"))
-        .and_then(|(span, args)| Some(Spanned::new(args.first()?.to_string_lossy().into_owned(), span)));
+    let id = match server.sentinel_lines("myid").last() {
+        Some((span, [id, ..])) if is_known("myid") => {
+            Some(Spanned::new(id.to_string_lossy().into_owned(), span))
+        }
+        _ => None,
+    };
     let hash = |span: &Span| Some((*span, hash_at(&stack.sources, *span)?));
     Some(Peer {
         name: result.row(server).name,
+        // `replicas` counts all servers of the declaration, so it only applies if they are all identical.
         copies: if siblings.count() == indexes.len() {
             declared_replicas(server).max(indexes.len())
         } else {
@@ -106,8 +108,10 @@ fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diag
     let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.level, diagnostic.span());
     let reported: BTreeSet<_> = alone.iter().map(key).collect();
     let broken: BTreeSet<_> = alone.iter().filter(is_error).map(line).collect();
+    // A line that is already an error for its own server needs no second finding.
     together
         .retain_mut(|diagnostic| !reported.contains(&key(diagnostic)) && !broken.contains(&line(diagnostic)));
+    // The error about a peer shows what a finding about access on the same line leads to.
     let explained: BTreeSet<_> = together.iter().filter(is_error).map(line).collect();
     alone.retain_mut(|diagnostic| !(is_about_access(diagnostic) && explained.contains(&line(diagnostic))));
 }

@@ -86,6 +86,7 @@ impl<'s> ServerCheck<'s> {
             return ServerResult { diagnostics: std::iter::once(error).collect(), model: None, ..result };
         }
         self.report_rejected_lines(&target, &mut result.diagnostics);
+        // Before the rules run: this only filters the findings about single lines.
         self.drop_uncertain_errors(&target, &mut result);
         self.run_rules(&target, &mut result);
         result.diagnostics.retain_mut(|diagnostic| {

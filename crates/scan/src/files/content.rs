@@ -22,6 +22,7 @@ const SCRIPT_WORDS: [&str; 9] = ["exec", "set", "if", "for", "echo", "cat", "sed
 /// Accepts layers, facts files and templates. `real_path` is `path` with its symlinks resolved.
 pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Result<(), FileError> {
     let extension = |path: &Path| path.extension().and_then(OsStr::to_str).map(str::to_ascii_lowercase);
+    // Both names must have the extension, or a symlink `a.j2` could lead to any file.
     let has_spec_keys = match (extension(path).as_deref(), extension(real_path).as_deref()) {
         (Some("j2"), Some("j2")) => return Ok(()),
         (Some("j2"), _) => return Err(FileError::UnexpectedContent("a template (.j2)")),
@@ -41,14 +42,15 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
         }
         _ => return Err(FileError::UnexpectedContent("part of a spec (.toml or .json)")),
     };
-    has_spec_keys
-        .then_some(())
-        .ok_or(FileError::UnexpectedContent("part of a spec (too many unknown top-level keys)"))
+    if !has_spec_keys {
+        return Err(FileError::UnexpectedContent("part of a spec (too many unknown top-level keys)"));
+    }
+    Ok(())
 }
 
 /// Accepts redis.conf, sentinel.conf, ACL files, and memcached's options or sysconfig file.
 pub(super) fn expect_server_config(text: &str) -> Result<(), FileError> {
-    is_server_config(text).then_some(()).ok_or(FileError::UnexpectedContent("server configuration"))
+    if is_server_config(text) { Ok(()) } else { Err(FileError::UnexpectedContent("server configuration")) }
 }
 
 /// Accepts shell scripts, but not files that only set variables, because that is how credentials are passed to one.
@@ -58,14 +60,13 @@ pub(super) fn expect_script(real_path: &Path, text: &str) -> Result<(), FileErro
     let is_marked = text.starts_with("#!") || matches!(extension(real_path), "sh" | "bash");
     let is_server =
         |word: &str| ["-server", "-sentinel", "-cli", "memcached"].iter().any(|end| word.ends_with(end));
-    let is_script = commands.any(|word| is_marked || SCRIPT_WORDS.contains(&word) || is_server(word))
-        && (is_marked
-            || extension(real_path).is_empty()
-                && !file_name(real_path).starts_with('.')
-                && !text.starts_with('{'));
-    (is_script || code_lines(text).next().is_none())
-        .then_some(())
-        .ok_or(FileError::UnexpectedContent("a shell script"))
+    let has_command = commands.any(|word| is_marked || SCRIPT_WORDS.contains(&word) || is_server(word));
+    // One line that looks like a command is not enough for a dotfile, JSON, or a file with another extension.
+    let may_be_unmarked_script =
+        extension(real_path).is_empty() && !file_name(real_path).starts_with('.') && !text.starts_with('{');
+    let is_script = has_command && (is_marked || may_be_unmarked_script);
+    let is_empty = code_lines(text).next().is_none();
+    if is_script || is_empty { Ok(()) } else { Err(FileError::UnexpectedContent("a shell script")) }
 }
 
 /// Accepts Compose files, Kubernetes objects, Dockerfiles and units, and YAML fragments that describe a container.
@@ -89,7 +90,7 @@ pub(super) fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileEr
         Some(_) => true,
     };
     let is_empty = code_lines(text).next().is_none();
-    (is_manifest || is_empty).then_some(()).ok_or(FileError::UnexpectedContent("a manifest"))
+    if is_manifest || is_empty { Ok(()) } else { Err(FileError::UnexpectedContent("a manifest")) }
 }
 
 /// Whether `key` is a top-level key of a spec or facts file. Typos match too, so that they can be reported later.

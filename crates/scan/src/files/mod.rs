@@ -1,5 +1,5 @@
 //! File access that is safe in an untrusted checkout, where a pull request controls every file name, file and symlink.
-//! Parsing is left to `spec` and `import`, and the output directory to `render::tree`.
+//! Parsing is left to the readers and to `cachewright_model::spec`, and the output directory to `cachewright_render`.
 //!
 //! - Inputs, and the files that they refer to, are read by a [`ConfinedReader`].
 //! - Other paths on the command line are used as given, unless they pass through a symlink in the checkout.
@@ -85,6 +85,7 @@ fn read_regular(file: File) -> Result<Vec<u8>, FileError> {
 
 fn read_limited(source: impl Read) -> Result<Vec<u8>, FileError> {
     let mut bytes = Vec::new();
+    // One byte more than the limit distinguishes a file that just fits from one that was cut off.
     if source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(FileError::TooLarge);
     }

@@ -76,7 +76,7 @@ pub fn reject_checkout_symlinks(path: &Path) -> Result<(), FileError> {
 /// The directory that an input is confined to: its repository, or else its own directory. If the path goes through a
 /// symlinked directory in a checkout, the root is that checkout, wherever the link points.
 pub(super) fn input_root(input: &Path, current_dir: &Path) -> PathBuf {
-    let dir = input.parent().filter(|_| !input.is_dir()).unwrap_or(input);
+    let dir = if input.is_dir() { input } else { input.parent().unwrap_or(input) };
     if let Some(link) = first_checkout_symlink(dir, current_dir) {
         return link.checkout;
     }

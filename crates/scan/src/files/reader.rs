@@ -39,7 +39,7 @@ pub enum AccessPolicy<'a> {
 
 /// Reads regular files of limited size below its root directories, and nothing in `.git`.
 ///
-/// As a [`FileReader`] it accepts only the files of a spec; [`Self::server_config_reader`] is its counterpart for redis.conf.
+/// As a [`FileReader`] it accepts only the files of a spec; `server_config_reader` is its counterpart for redis.conf.
 #[derive(Clone)]
 pub struct ConfinedReader {
     /// Where relative paths start.
@@ -204,7 +204,7 @@ impl ConfinedReader {
     /// Fails for files outside the inputs' repositories: `--allow-path` only grants reading.
     pub(super) fn check_writable(&self, real_path: &Path) -> Result<(), FileError> {
         let is_inside = self.roots.iter().any(|root| real_path.starts_with(root));
-        is_inside.then_some(()).ok_or_else(|| FileError::OutsideRoots(self.roots.clone()))
+        if is_inside { Ok(()) } else { Err(FileError::OutsideRoots(self.roots.clone())) }
     }
 
     /// Reads a file as text. Unless the user chose it, `check_content` must accept its real path and text.
@@ -218,6 +218,7 @@ impl ConfinedReader {
         }
         let real_path = self.resolve(path)?;
         let text = decode(path, self.read_resolved(&real_path)?)?;
+        // The user vouches for a file by naming it in `--allow-path`. Naming its directory is not enough.
         if !self.allowed_paths.iter().flatten().any(|allowed| *allowed == real_path) {
             check_content(&real_path, &text)?;
         }
@@ -250,7 +251,11 @@ impl ConfinedReader {
     /// symlink has appeared since the path was resolved.
     fn open_root(&self, real_path: &Path) -> Result<(Dir, PathBuf), FileError> {
         let root = self.root_containing(real_path)?;
-        let dir = root.parent().filter(|_| root.is_file()).unwrap_or(root);
+        // `--allow-path` can name a single file, but `cap-std` needs a directory.
+        let dir = match root.parent() {
+            Some(parent) if root.is_file() => parent,
+            _ => root.as_path(),
+        };
         let relative = Path::new(".").join(real_path.strip_prefix(dir).unwrap_or(real_path));
         Ok((Dir::open_ambient_dir(dir, cap_std::ambient_authority())?, relative))
     }

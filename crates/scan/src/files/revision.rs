@@ -52,6 +52,7 @@ impl GitTree {
 
     pub(super) fn read(&self, path: &Path) -> Result<Vec<u8>, FileError> {
         let blob = self.blobs.get(path).ok_or_else(not_in_revision)?;
+        // The size comes first, because the output of the next command is read into memory whole.
         let size = String::from_utf8(git(&self.root, &["cat-file", "-s", &blob.id])?)?;
         if size.trim().parse().unwrap_or(u64::MAX) > MAX_FILE_BYTES {
             return Err(FileError::TooLarge);

@@ -88,6 +88,7 @@ impl ConfinedReader {
         });
         let errors = errors.try_iter().map(|(path, error)| (path, Err(error)));
         let mut entries: Vec<_> = entries.try_iter().chain(errors).collect();
+        // The threads finish in any order.
         entries.sort_unstable_by(|a, b| a.0.as_os_str().cmp(b.0.as_os_str()));
         Ok(entries)
     }

@@ -21,10 +21,18 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
     let mut implied = Vec::new();
     match instance.server.kind {
         ConfigKind::Memcached => {
-            implied.extend(is_unset("listen").then(|| ("listen", untyped(["*"]))));
-            implied.extend(is_unset("port").then(|| ("port", untyped(["11211"]))));
+            if is_unset("listen") {
+                implied.push(("listen", untyped(["*"])));
+            }
+            if is_unset("port") {
+                implied.push(("port", untyped(["11211"])));
+            }
         }
-        ConfigKind::Sentinel => implied.extend(is_unset("port").then_some(("port", Value::Integer(26379)))),
+        ConfigKind::Sentinel => {
+            if is_unset("port") {
+                implied.push(("port", Value::Integer(26379)));
+            }
+        }
         ConfigKind::Server | ConfigKind::Acl => {
             let is_public = |dir: &Value| !original.sources.tainted_words.appear_in(&dir.to_string());
             implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)));

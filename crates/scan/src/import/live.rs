@@ -31,17 +31,25 @@ pub struct LiveImportSummary {
     pub skipped_peers: Vec<Address>,
 }
 
+/// A server that is still to be read.
+struct QueuedServer {
+    address: Address,
+    /// Whether it may receive the user's password.
+    use_login: bool,
+}
+
 impl LiveImport<'_> {
     /// Appends the configuration of each running server to `servers`.
     pub fn read_into(&self, stack: &mut Stack) -> LiveImportSummary {
         let mut summary = LiveImportSummary::default();
         let (mut seen_addresses, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
         let unique = self.addresses.iter().filter(|address| seen_addresses.insert(address.to_string()));
-        let mut queue: VecDeque<_> = unique.map(|address| (address.clone(), true)).collect();
-        while let Some((address, use_login)) = queue.pop_front() {
+        let mut queue: VecDeque<_> =
+            unique.map(|address| QueuedServer { address: address.clone(), use_login: true }).collect();
+        while let Some(QueuedServer { address, use_login }) = queue.pop_front() {
             let server = ConnectOptions {
-                login: self.login.clone().filter(|_| use_login),
-                tls: self.tls.clone().filter(|_| address.protocol == Protocol::Redis),
+                login: if use_login { self.login.clone() } else { None },
+                tls: if address.protocol == Protocol::Redis { self.tls.clone() } else { None },
                 ..ConnectOptions::new(&address)
             };
             let state = detect_and_observe(&server, self.without_napi_ids, Timeouts::default())
@@ -73,7 +81,7 @@ impl LiveImport<'_> {
                 }
                 if self.follow_peers && seen_addresses.len() <= MAX_SERVERS {
                     // Servers and sentinels must not receive each other's password.
-                    queue.push_back((peer, use_login && same_kind));
+                    queue.push_back(QueuedServer { address: peer, use_login: use_login && same_kind });
                 } else {
                     summary.skipped_peers.push(peer);
                 }

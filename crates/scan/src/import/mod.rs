@@ -93,6 +93,7 @@ pub fn import_with_secrets(
     }
     let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
     let mut secrets = secrets.for_sources(sources);
+    // Each server is read twice: into the tables for the spec, and into the values that the spec must reproduce.
     let (mut instances, mut originals) = (Vec::new(), Vec::new());
     for server in &servers {
         let mut instance =
@@ -118,16 +119,18 @@ pub fn import_with_secrets(
         notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, message));
     }
 
+    // The compiled skeleton shows what a spec derives by itself. Only the rest has to be written.
     let mut draft = build_skeleton(name, &instances);
     if let Some(model) = compile_table(&draft.root, sources, today).model {
         let skeleton = rendered_nodes(&model, &draft, &secrets);
         settings::add_settings(&mut draft, &instances, &originals, &skeleton);
     }
     notes.extend(draft.assumptions.iter().map(Note::warning));
-    let allowed = Vec::from_iter(repair::repair(&mut draft, sources, today));
+    let allowed: Vec<&str> = repair::repair(&mut draft, sources, today).into_iter().collect();
     if !allowed.is_empty() {
         notes.push(Note::warning(format!("the spec allows these warnings: {}", allowed.join(", "))));
     }
+    // The comparison starts from the text, so that it also covers the formatting.
     let body = format::to_toml(&draft.root);
 
     let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);

@@ -120,7 +120,9 @@ pub(super) fn shared_variables(
     {
         if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
             deployments.entry(name).or_default().insert(node.group_dir());
-            ambiguous.extend(instances[*index].has_unidentified_source(name).then_some(name.as_str()));
+            if instances[*index].has_unidentified_source(name) {
+                ambiguous.insert(name.as_str());
+            }
         }
     }
     deployments

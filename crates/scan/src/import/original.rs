@@ -105,15 +105,18 @@ impl<'s> Original<'s> {
 
     fn split_key<'l>(&self, line: &'l ConfDirective) -> (Key, &'l [Arg]) {
         let target = self.snapshot.target;
-        let Some((name, args)) = line.args.split_first().filter(|_| line.has_name("sentinel")) else {
-            return (Key::setting(target, &line.lowercase_name()), &line.args);
+        let (name, args) = match line.args.split_first() {
+            Some(split) if line.has_name("sentinel") => split,
+            _ => return (Key::setting(target, &line.lowercase_name()), &line.args),
         };
         let name = name.to_string_lossy().to_ascii_lowercase();
         let has_primary =
             sentinel::directive(target, &name).is_some_and(|known| known.scope == SentinelScope::Primary);
-        match args.split_first().filter(|_| has_primary) {
-            Some((primary, args)) => (Key::sentinel(target, &name, Some(&primary.to_string_lossy())), args),
-            None => (Key::sentinel(target, &name, None), args),
+        match args.split_first() {
+            Some((primary, args)) if has_primary => {
+                (Key::sentinel(target, &name, Some(&primary.to_string_lossy())), args)
+            }
+            _ => (Key::sentinel(target, &name, None), args),
         }
     }
 
@@ -193,7 +196,9 @@ impl<'s> Original<'s> {
                 RawValue::List(items) => items.as_slice(),
                 _ => std::slice::from_ref(&entry.value),
             };
-            let argument = |value: &RawValue| as_text(value).filter(|_| *value != RawValue::Bool(true));
+            // `true` stands for an option that was given without an argument.
+            let argument =
+                |value: &RawValue| if *value == RawValue::Bool(true) { None } else { as_text(value) };
             let mut occurrences: Vec<_> = items.iter().map(|item| argument(&item.value)).collect();
             if let Some(OptionValue::List { separator }) = kind {
                 let parts: Vec<String> = occurrences.into_iter().flatten().collect();
@@ -203,7 +208,7 @@ impl<'s> Original<'s> {
                 let validation =
                     validate_option(option.ok_or(LineOutcome::Unknown)?, text.as_deref(), &target);
                 let value = validation.value().ok_or(LineOutcome::Rejected)?;
-                Ok(untyped((!is_switch).then(|| value.to_string())))
+                Ok(if is_switch { Value::Args(Vec::new()) } else { untyped([value.to_string()]) })
             });
             let key = Key::setting(target, name);
             self.spans.insert(key.clone(), items.iter().map(|item| item.span).collect());
@@ -226,9 +231,10 @@ impl<'s> Original<'s> {
             {
                 Some(LineOutcome::Confidential)
             }
-            (Ok(values), _) => {
-                values.iter().any(|value| may_have_password(&key, value)).then_some(LineOutcome::MayBeSecret)
+            (Ok(values), _) if values.iter().any(|value| may_have_password(&key, value)) => {
+                Some(LineOutcome::MayBeSecret)
             }
+            (Ok(_), _) => None,
         };
         self.withheld.extend(reason.map(|reason| (key.clone(), reason)));
         self.snapshot.settings.extend(values.map(|values| (key, values)));
@@ -239,6 +245,7 @@ impl<'s> Original<'s> {
         let (key, mut literals, mut is_valid) = (Key::User(name.clone()), vec![span], true);
         let mut rules = Vec::new();
         for rule in &user.rules.rules {
+            // Passwords become references, so it does not matter where they come from.
             if !matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)) {
                 literals.push(source_span(source, rule.span));
             }
@@ -251,7 +258,8 @@ impl<'s> Original<'s> {
         let reason = match self.provenance(&literals) {
             Some(Provenance::Unknown) => Some(LineOutcome::Unreadable),
             Some(Provenance::Confidential) => Some(LineOutcome::Confidential),
-            _ => (!is_valid).then_some(LineOutcome::Rejected),
+            _ if is_valid => None,
+            _ => Some(LineOutcome::Rejected),
         };
         self.withheld.extend(reason.map(|reason| (key.clone(), reason)));
         self.spans.entry(key).or_default().push(span);

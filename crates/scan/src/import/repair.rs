@@ -43,6 +43,7 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
 }
 
 fn may_allow(rule: &'static Rule) -> bool {
+    // The user has to decide about these, so they stay visible.
     let is_about_security = matches!(rule.group, RuleGroup::Security | RuleGroup::Acl)
         || [open_memcached::RULE, open_udp::RULE, memcached_everywhere::RULE, unseen_include::RULE]
             .contains(&rule);

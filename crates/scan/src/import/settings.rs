@@ -18,16 +18,23 @@ const REPLICA_USER: [&str; 2] = ["masteruser", "primaryuser"];
 /// The name of a node, and its settings.
 type NodeSettings = (String, RawTable);
 
+/// The nodes of one deployment or sentinel set.
+#[derive(Default)]
+struct RecordNodes {
+    has_replicas: bool,
+    nodes: Vec<NodeSettings>,
+}
+
 pub(super) fn add_settings(
     draft: &mut SpecDraft,
     instances: &[ImportedInstance<'_>],
     originals: &[Original<'_>],
     skeleton: &BTreeMap<usize, Rendered<'_>>,
 ) {
-    let mut records: BTreeMap<[&str; 2], (bool, Vec<NodeSettings>)> = BTreeMap::new();
+    let mut records: BTreeMap<[&str; 2], RecordNodes> = BTreeMap::new();
     for ((section, name, id), index) in &draft.nodes {
         let Some(node) = skeleton.get(index) else { continue };
-        let (has_replicas, nodes) = records.entry([section, name]).or_default();
+        let RecordNodes { has_replicas, nodes } = records.entry([section, name]).or_default();
         nodes.push((id.clone(), differing_settings(&instances[*index], &originals[*index], node)));
         if let AnyNode::Server(deployment, _) = node.node {
             *has_replicas = deployment.has_replicas();
@@ -38,7 +45,7 @@ pub(super) fn add_settings(
             }
         }
     }
-    for ([section, name], (has_replicas, mut nodes)) in records {
+    for ([section, name], RecordNodes { has_replicas, mut nodes }) in records {
         if has_replicas {
             share_replica_login(&mut nodes);
             if let Some(password) = take_replication_password(&mut nodes) {
@@ -90,6 +97,7 @@ fn differing_settings(
         {
             value = RawValue::Integer(number);
         }
+        // A spec can only change a derived setting with `{ override = … }`.
         if node.derivations.contains_key(&key) || key.name() == "cluster-enabled" {
             let mut table = RawTable::default();
             table.set("override", value, span);
@@ -145,7 +153,7 @@ fn shared_settings(nodes: &[NodeSettings]) -> RawTable {
     let mut shared = RawTable::default();
     for key in nodes.iter().take(1).flat_map(|(_, first)| first.entries.keys()) {
         let values: Option<Vec<_>> = nodes.iter().map(|(_, settings)| settings.get(key)).collect();
-        let values = values.unwrap_or_default();
+        let Some(values) = values else { continue };
         let count = |value: &RawValue| values.iter().filter(|other| same_value(value, &other.value)).count();
         if let Some(common) = values.iter().find(|node| count(&node.value) * 2 > nodes.len()) {
             shared.set(key, common.value.clone(), common.span);

@@ -138,8 +138,11 @@ impl Snapshot {
     }
 
     fn account(&self, name: &str) -> Option<Account> {
-        let builtin = || (name == DEFAULT_USER).then(|| self.builtin_user());
-        let rules = self.users.get(name).cloned().or_else(builtin)?;
+        let rules = match self.users.get(name) {
+            Some(rules) => rules.clone(),
+            None if name == DEFAULT_USER => self.builtin_user(),
+            None => return None,
+        };
         let version = self.target.versions.last;
         let channels_open = match self.value("acl-pubsub-default") {
             Some(value) => value.as_enum() == Some("allchannels"),
@@ -151,9 +154,10 @@ impl Snapshot {
 
     /// The rules of the default user if it is not declared. With an ACL file, `requirepass` has no effect.
     fn builtin_user(&self) -> Vec<AclRule> {
-        let password = self.text("requirepass").filter(|_| self.text("aclfile").is_none());
-        let login =
-            password.map_or(AclRule::NoPass, |password| AclRule::AddPassword(Sensitive(password.to_vec())));
+        let login = match (self.text("requirepass"), self.text("aclfile")) {
+            (Some(password), None) => AclRule::AddPassword(Sensitive(password.to_vec())),
+            _ => AclRule::NoPass,
+        };
         vec![AclRule::On, login, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands]
     }
 }

@@ -74,6 +74,7 @@ fn removal(span: Span, sources: &Sources) -> Option<Edit> {
     let line = sources.mapped(sources.line_span(span));
     let directive = line.slice_ref(line.trim());
     let (written, file) = (directive.span(), &sources.get(directive.span().source).text);
+    // Quotes and commas may differ. If anything else does, the text was expanded or put together from parts.
     let letters = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
     if syntax == Syntax::MemcachedFlags || letters(sources.slice(written)) != letters(&directive) {
         return None;
@@ -82,6 +83,7 @@ fn removal(span: Span, sources: &Sources) -> Option<Edit> {
     let start = file[..written.range().start].strip_suffix(dashes)?.len();
     let range = start..written.range().end;
     let candidates = [own_lines(file, &range), list_items(file, &range), inline_flag(file, &range)];
+    // Removing one quote of a pair would break the file.
     let is_balanced = |range: &Range<usize>| {
         QUOTES.iter().all(|quote| file[range.clone()].matches(*quote).count().is_multiple_of(2))
     };
@@ -95,6 +97,7 @@ fn own_lines(file: &str, range: &Range<usize>) -> Option<Range<usize>> {
     let end = file[range.end..].find('\n').map_or(file.len(), |newline| range.end + newline + 1);
     let before = file[start..range.start].trim_end_matches(QUOTES).trim();
     let after = file[range.end..end].trim_start_matches(QUOTES).trim();
+    // If the line is removed, a `\` or `,` on the line above would continue into whatever follows.
     let ends_continuation = after != "\\" && file[..start].trim_end().ends_with(['\\', ',']);
     (matches!(before, "" | "-") && matches!(after, "" | "\\") && !ends_continuation).then_some(start..end)
 }
@@ -106,7 +109,11 @@ fn list_items(file: &str, range: &Range<usize>) -> Option<Range<usize>> {
     if let Some(kept) = before.trim_end().strip_suffix(',') {
         return after.trim_start().starts_with([',', ']']).then_some(kept.len()..file.len() - after.len());
     }
-    let kept = after.strip_prefix(',').filter(|_| before.trim_end().ends_with('['))?;
+    let is_first_item = before.trim_end().ends_with('[');
+    if !is_first_item {
+        return None;
+    }
+    let kept = after.strip_prefix(',')?;
     Some(before.len()..file.len() - kept.trim_start().len())
 }
 

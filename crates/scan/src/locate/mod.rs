@@ -22,6 +22,7 @@ pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
             diagnostic.location = Location::Span(diagnostic.span().unwrap_or(server.declaration.span));
             diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
         }
+        // This and the fixes need the provenance of the text, which is lost once the spans are resolved.
         confidential.remove_from(diagnostic, server, sources);
         let is_assumed = |row: &CheckedServer| {
             row.is_release_assumed && server.is_none_or(|server| server.declaration.span == row.name.span)

@@ -60,6 +60,7 @@ pub(super) fn to_terraform(responses: &[(&InputFile, Value)]) -> Value {
                 .iter()
                 .all(|field| a.pointer(field) == b.pointer(field))
         };
+        // If the members disagree, the version and the parameter group stay unknown.
         let member = members.next().filter(|first| members.all(|other| agree(first, other)));
         add("replication_group", id, replication_group(group, member.unwrap_or(&Value::Null)));
     }
@@ -181,11 +182,12 @@ pub fn engine_defaults(
         // The response does not show what can only be set at creation.
         let is_set_once =
             built_in.iter().any(|known| known.name == name && known.change == ParameterChange::Creation);
+        // The values of `rename-commands` are pairs of names.
+        let allowed = if name == "rename-commands" { None } else { item["AllowedValues"].as_str() };
         Some(Parameter {
             name: name.to_owned(),
             default: Some(item["ParameterValue"].as_str().unwrap_or_default().to_owned()),
-            // Its values are pairs of names.
-            allowed: item["AllowedValues"].as_str().filter(|_| name != "rename-commands").map(str::to_owned),
+            allowed: allowed.map(str::to_owned),
             change: match item["ChangeType"].as_str() {
                 _ if is_set_once => ParameterChange::Creation,
                 _ if item["IsModifiable"] == false => ParameterChange::Never,

@@ -16,15 +16,21 @@ const STACK_PER_LEVEL: usize = 64 << 10;
 /// Deeper blocks and lists have nothing that we read.
 const MAX_DEPTH: usize = 4;
 
-/// Fails with the offset of a syntax error, or `None` if the file is too large.
-pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, Option<usize>> {
+pub(super) enum HclError {
+    Syntax { offset: usize },
+    TooLarge,
+}
+
+/// The `resource` blocks of a file.
+pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, HclError> {
     let levels = text.bytes().filter(|byte| NESTING_CHARACTERS.contains(byte)).count();
     if levels > MAX_NESTING_CHARACTERS {
-        return Err(None);
+        return Err(HclError::TooLarge);
     }
     let parse = || {
-        let body: Body =
-            text.parse().map_err(|error: hcl_edit::parser::Error| Some(error.location().offset()))?;
+        let body: Body = text.parse().map_err(|error: hcl_edit::parser::Error| HclError::Syntax {
+            offset: error.location().offset(),
+        })?;
         let resource = |block: &Block| {
             let [kind, name] = block.labels.as_slice() else { return None };
             let name = text.slice(name.span()?).with_text(name.as_str());
@@ -32,11 +38,12 @@ pub(super) fn resources(text: &MappedText) -> Result<Vec<Resource>, Option<usize
         };
         Ok(body.get_blocks("resource").filter_map(resource).collect())
     };
+    // A stack overflow aborts the process, so the parser gets a thread with a stack for the worst case.
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new()
             .stack_size((levels + 32) * STACK_PER_LEVEL)
             .spawn_scoped(scope, parse);
-        thread.ok().and_then(|thread| thread.join().ok()).unwrap_or(Err(None))
+        thread.ok().and_then(|thread| thread.join().ok()).unwrap_or(Err(HclError::TooLarge))
     })
 }
 
@@ -53,7 +60,10 @@ fn mapping(text: &MappedText, block: &Block, depth: usize) -> Yaml {
         .map(|attribute| (at(attribute.key.span()), value(text, &attribute.value, depth)));
     let mut entries: Vec<(MappedText, Yaml)> = attributes.collect();
     let mut lists: Vec<(MappedText, Vec<Yaml>)> = Vec::new();
-    for inner in block.body.blocks().filter(|_| depth < MAX_DEPTH) {
+    for inner in block.body.blocks() {
+        if depth >= MAX_DEPTH {
+            break;
+        }
         let key = at(inner.ident.span());
         if let ("dynamic", [label]) = (inner.ident.as_str(), inner.labels.as_slice()) {
             entries.push((

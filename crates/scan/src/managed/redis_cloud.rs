@@ -150,19 +150,15 @@ fn add_users(cache: &mut ManagedCache, account: &Account, database: &Database, h
             .flat_map(|role| &role.redis_rules)
             .filter(|grant| grant.databases.iter().any(|other| other.database_id == database.database_id));
         let Some(grant) = grants.next() else { continue };
-        match account
-            .rules
-            .iter()
-            .find(|rule| rule.name == grant.rule_name)
-            .filter(|_| is_name(&user.name) && grants.next().is_none())
-        {
-            Some(rule) => {
+        let has_one_grant = grants.next().is_none();
+        match account.rules.iter().find(|rule| rule.name == grant.rule_name) {
+            Some(rule) if has_one_grant && is_name(&user.name) => {
                 cache.add_user(&user.name, nowhere(&rule.acl), true, 0);
                 // It is the same for all databases of the account.
                 let password = ManagedCache::variable("redis-cloud", &user.name, 0, Span::default());
                 cache.put(&["users", &user.name, "passwords"], password);
             }
-            None => cache.unknown(
+            _ => cache.unknown(
                 Property::Users.name(),
                 Span::default(),
                 format!("cannot express the user `{}`", user.name.escape_debug()),

@@ -162,11 +162,13 @@ fn from_hcl(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Resource> {
     if let Some(line) = UnsupportedFormat::other_terraform_server(text) {
         report(text.slice_ref(line), NOT_NODE_BASED);
     }
-    hcl::resources(text).unwrap_or_else(|offset| {
-        let reason =
-            if offset.is_some() { "it is not valid for Terraform 0.12 and later" } else { "it is too large" };
+    hcl::resources(text).unwrap_or_else(|error| {
+        let (reason, offset) = match error {
+            hcl::HclError::Syntax { offset } => ("it is not valid for Terraform 0.12 and later", offset),
+            hcl::HclError::TooLarge => ("it is too large", 0),
+        };
         // The line may have a password.
-        let line = text[..text.floor_char_boundary(offset.unwrap_or(0))].matches('\n').count() + 1;
+        let line = text[..text.floor_char_boundary(offset)].matches('\n').count() + 1;
         let first = text.find(PREFIX).unwrap_or(0);
         report(
             text.slice(first..first + PREFIX.len()),
@@ -223,7 +225,9 @@ fn from_plan(input: &InputFile, plan: &Value, loader: &mut Loader<'_>) -> Vec<Re
             for name in DEFERRED_ARGUMENTS.into_iter().filter(|name| !values.contains_key(*name)) {
                 let applies =
                     if name == "user_ids" { short == "user_group" } else { short == "replication_group" };
-                body.extend(applies.then(|| (name.to_owned(), UNKNOWN.into())));
+                if applies {
+                    body.insert(name.to_owned(), UNKNOWN.into());
+                }
             }
             if KINDS.contains(&short) || short == SERVERLESS {
                 resources[kind][address.replace(&format!("{kind}."), "")] = body.into();

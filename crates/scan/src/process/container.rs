@@ -87,7 +87,7 @@ impl Container {
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
             // Outside a pod, a client has no local server, so its host is one that we could not read.
             let is_sidecar = self.runtime.platform == Platform::Kubernetes && self.runtime.network.is_some();
-            let host = self.addresses.first().filter(|_| is_sidecar);
+            let host = if is_sidecar { self.addresses.first() } else { None };
             loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
             return self.unread_server(&image, startup, loader).into_iter().collect();
         }
@@ -145,6 +145,7 @@ impl Container {
             startup.unfollowed.extend(trace.unfollowed);
             startup.remote_changes.extend(trace.remote_changes);
             for mut call in trace.invocations {
+                // A server is only the last command if every script on the way to it was.
                 call.is_last_command &= parent.is_last_command;
                 call.shell_parent = parent.shell_parent.or(call.shell_parent);
                 let program = call.process.args.first().cloned().unwrap_or_default();
@@ -184,8 +185,10 @@ impl Container {
         server.has_modules =
             image.loads_modules() && server.kind == ConfigKind::Server && !startup.image_scripts.is_empty();
         let unread = server.load(&call.process, loader);
-        if let Some(facts) =
-            image.stock().filter(|_| call.process.files.is_stock_image && call.process.unknowns.is_empty())
+        // A file is only certainly missing if nothing that we could not follow may have created it.
+        if let Some(facts) = image.stock()
+            && call.process.files.is_stock_image
+            && call.process.unknowns.is_empty()
         {
             loader.diagnostics.extend(unread.iter().find_map(|file| self.diagnose_missing(file, facts)));
         }
@@ -204,7 +207,9 @@ impl Container {
             runtime.network.get_or_insert(Spanned::new(NetworkMode::Shared, self.name.span()));
         }
         // A custom image has its own working directory.
-        runtime.working_dir.take_if(|_| image.facts.is_none() && self.working_dir.is_none());
+        if image.facts.is_none() && self.working_dir.is_none() {
+            runtime.working_dir = None;
+        }
         let scripted = image
             .facts
             .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())));
@@ -212,6 +217,8 @@ impl Container {
         runtime.primary_password_variable = scripted
             .and_then(|facts| facts.primary_variables.as_ref())
             .and_then(|(host, password)| call.process.env.contains(host).then_some(password.as_str()));
+        // These facts say that something is unused or missing. A second server, or a part that we could not read,
+        // might use or provide it.
         if startup.server_calls.len() == 1
             && server.unknowns.iter().all(|unknown| unknown.scope == UnknownScope::Version)
         {
@@ -249,7 +256,8 @@ impl Container {
             let command = loader.sources.slice(unknown.span);
             mentions_server(command) || SERVICE_MANAGERS.iter().any(|name| command.contains(name))
         };
-        let supervised = self.installed_engine.filter(|_| startup.unfollowed.iter().any(runs_services));
+        let supervised =
+            if startup.unfollowed.iter().any(runs_services) { self.installed_engine } else { None };
         let (engine, may_start_server) = match image.product.or(supervised.map(Product::Engine))? {
             Product::Engine(engine) => (Some(engine), !startup.unfollowed.is_empty()),
             Product::Fork(_) => (None, !self.own_args().any(|arg| arg.contains("-cli "))),
@@ -259,7 +267,9 @@ impl Container {
         {
             return None;
         }
-        loader.diagnostics.extend(image.facts.and_then(|_| self.diagnose_program()));
+        if image.facts.is_some() {
+            loader.diagnostics.extend(self.diagnose_program());
+        }
         let is_sentinel =
             self.own_args().chain([&self.name, &self.image]).any(|text| text.contains("sentinel"));
         let mut server = ExistingServer::unread(&self.name, engine, is_sentinel, loader);
@@ -275,12 +285,12 @@ impl Container {
             may_edit_lines = true;
         }
         image.complete(&mut server, loader);
-        for unknown in server
-            .unknowns
-            .iter_mut()
-            .filter(|unknown| may_edit_lines && unknown.scope == UnknownScope::AnySetting)
-        {
-            unknown.scope = UnknownScope::AnyLine;
+        if may_edit_lines {
+            for unknown in &mut server.unknowns {
+                if unknown.scope == UnknownScope::AnySetting {
+                    unknown.scope = UnknownScope::AnyLine;
+                }
+            }
         }
         let hides_settings =
             |unknown: &Unknown| matches!(unknown.scope, UnknownScope::AnySetting | UnknownScope::AnyLine);

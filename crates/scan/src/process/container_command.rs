@@ -29,13 +29,14 @@ impl Container {
         let (before, after) = (text.get(..span.range().start)?, text.get(span.range().end..)?);
         // `${NAME:-}` shows that the password is optional.
         let is_plain = before.ends_with('$') || before.ends_with("${") && after.starts_with('}');
-        (is_plain && name.starts_with(char::is_alphabetic) && !server.env.contains(name)).then(|| {
-            let title = format!(
-                "`{}` runs without a password: its container does not have this variable",
-                self.name.as_str()
-            );
-            Diagnostic::new(builtin::UNSET_VARIABLE, span, title)
-                .help("give its clients the password, and add the variable to the container's environment")
-        })
+        if !is_plain || !name.starts_with(char::is_alphabetic) || server.env.contains(name) {
+            return None;
+        }
+        let title = format!(
+            "`{}` runs without a password: its container does not have this variable",
+            self.name.as_str()
+        );
+        let help = "give its clients the password, and add the variable to the container's environment";
+        Some(Diagnostic::new(builtin::UNSET_VARIABLE, span, title).help(help))
     }
 }

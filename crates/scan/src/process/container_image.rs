@@ -1,4 +1,4 @@
-//! What a container's image reference tells us about its server.
+//! What a container's image reference shows about its server.
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_model::{Unknown, UnknownScope};
@@ -26,7 +26,11 @@ impl<'a> ContainerImage<'a> {
         let reference = ImageReference::parse(&container.image);
         // Bitnami's charts set this variable, and only work with copies of Bitnami's images.
         let is_bitnami_chart = container.env.variables.contains_key("BITNAMI_DEBUG");
-        let facts = reference.image_in("bitnami").filter(|_| is_bitnami_chart).or_else(|| reference.image());
+        let facts = if is_bitnami_chart {
+            reference.image_in("bitnami").or_else(|| reference.image())
+        } else {
+            reference.image()
+        };
         let named =
             facts.map(|facts| Product::Engine(facts.engine)).or_else(|| Product::from_name(reference.name));
         let release = match named {
@@ -38,13 +42,15 @@ impl<'a> ContainerImage<'a> {
         let is_opaque = container.is_built || reference.name.is_empty() || reference.name.starts_with('$');
         let has_server_port = container.runtime.ports.iter().any(|port| DEFAULT_PORTS.contains(&port.target));
         let may_be_server = is_opaque || has_server_port && !is_tool_name(reference.name);
-        let product = named.or_else(|| Product::from_name(&container.name).filter(|_| may_be_server));
+        let product =
+            if named.is_none() && may_be_server { Product::from_name(&container.name) } else { named };
         ContainerImage { container, reference, span: container.image.span(), facts, product, release }
     }
 
     /// The facts, if the image is certainly unmodified.
     pub(super) fn stock(&self) -> Option<&'static Image> {
-        self.facts.filter(|_| !self.container.is_built && !self.reference.is_in_private_registry())
+        let may_be_modified = self.container.is_built || self.reference.is_in_private_registry();
+        if may_be_modified { None } else { self.facts }
     }
 
     /// The container's command line.
@@ -53,12 +59,14 @@ impl<'a> ContainerImage<'a> {
         let command = self.container.command.clone().unwrap_or_default();
         let prefix = match (&self.container.entrypoint, self.facts, self.product) {
             (Some(entrypoint), ..) => entrypoint.clone(),
-            (None, Some(facts), _) => facts
-                .entrypoint
-                .iter()
-                .chain(command.is_empty().then_some(&facts.command))
-                .map(word)
-                .collect(),
+            (None, Some(facts), _) => {
+                let mut words: Vec<MappedText> = facts.entrypoint.iter().map(word).collect();
+                if command.is_empty() {
+                    words.push(word(&facts.command));
+                }
+                words
+            }
+            // A command that starts with an option or a file only works if the image's entrypoint adds the server.
             (None, None, Some(Product::Engine(engine)))
                 if command
                     .first()

@@ -128,8 +128,12 @@ impl FileSystem {
     pub(crate) fn glob(&self, path: &Path, loader: &Loader<'_>) -> Result<Vec<PathBuf>, LookupError> {
         let path = normalize(path);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let pattern = glob::Pattern::new(&name).ok().filter(|_| name.contains(['*', '?', '[']));
-        let (Some(dir), Some(pattern)) = (path.parent(), pattern) else { return Ok(vec![path]) };
+        if !name.contains(['*', '?', '[']) {
+            return Ok(vec![path]);
+        }
+        let (Some(dir), Ok(pattern)) = (path.parent(), glob::Pattern::new(&name)) else {
+            return Ok(vec![path]);
+        };
         let below = self.entries_below(dir).map(|(name, _)| name.to_string_lossy().into_owned());
         let mut names: Vec<String> = below.filter(|name| !name.is_empty()).collect();
         match self.lookup(dir) {

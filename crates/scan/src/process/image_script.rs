@@ -218,7 +218,10 @@ impl ScriptRun<'_, '_> {
     }
 
     fn write(&mut self, lines: &MappedText) {
-        let Some(path) = self.image.value.config_file.as_ref().filter(|_| !lines.is_empty()) else { return };
+        if lines.is_empty() {
+            return;
+        }
+        let Some(path) = self.image.value.config_file.as_ref() else { return };
         let mut text = match self.process.files.read(path, FileKind::ServerConfig, self.loader) {
             Ok(text) => text,
             Err(LookupError::Unreadable(error, span)) => {
@@ -239,6 +242,7 @@ impl ScriptRun<'_, '_> {
         if self.variable(name).is_some() {
             return;
         }
+        // Otherwise, what we could not follow may have set it.
         if self.process.unknowns.is_empty() {
             let title = format!("this image exits at start, because `{name}` is empty or not set");
             let help = format!("set `{name}` in the container's environment");

@@ -28,7 +28,10 @@ impl ExecProbe {
             |program: &str| matches!(program.rsplit('/').next(), Some("redis-cli" | "valkey-cli"));
         let process = Process { args: self.args.clone(), ..container };
         let trace = shell::trace(process, &is_client, loader);
-        let [call] = <[_; 1]>::try_from(trace.invocations).ok().filter(|_| trace.unfollowed.is_empty())?;
+        if !trace.unfollowed.is_empty() {
+            return None;
+        }
+        let [call] = <[_; 1]>::try_from(trace.invocations).ok()?;
         let action = read_call(call.process, addresses, checks_reply(text))?;
         Some(Probe { kind: self.kind, action, span: self.span })
     }
@@ -41,8 +44,11 @@ fn checks_reply(command: &str) -> Option<bool> {
         None
     } else if command.contains("pong") {
         Some(true)
+    } else if command.contains(['|', '[', '=']) {
+        // A pipe or a comparison may look at the reply.
+        None
     } else {
-        (!command.contains(['|', '[', '='])).then_some(false)
+        Some(false)
     }
 }
 

@@ -82,7 +82,7 @@ fn to_service(parameters: &Yaml) -> Yaml {
     let convert = |(key, value): &(MappedText, Yaml)| {
         let renamed = COMPOSE_NAMES.iter().find(|(name, _)| *name == key.as_str());
         // Unlike Compose, Ansible keeps words such as `>password`.
-        let words = value.text().filter(|_| key.as_str() == "command").and_then(shell::split_words);
+        let words = if key.as_str() == "command" { value.text().and_then(shell::split_words) } else { None };
         let items = words
             .map(|words| words.into_iter().map(|word| value.with_value(YamlValue::Scalar(word))).collect());
         (
@@ -95,6 +95,7 @@ fn to_service(parameters: &Yaml) -> Yaml {
 
 fn read_command(name: &MappedText, args: Vec<MappedText>, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     let mut process = Process { args, working_dir: "/".into(), ..Process::default() };
+    // We cannot see the environment of the managed host, so any variable may be set.
     process.env.unread_source = Some(name.span());
     let calls = shell::trace(process, &|path| server_binary(path).is_some(), loader)
         .invocations

@@ -74,10 +74,13 @@ pub(super) fn read_release(spec: &Yaml, loader: &mut Loader<'_>) -> Vec<Existing
     let releases: Vec<_> = sources.map(|source| (chart_name(source), inline_values(source))).collect();
     let charts = releases.iter().flat_map(|(name, values)| {
         // A release of a generic chart can have any name. Its containers are under `controllers`.
-        let named = name
-            .filter(|_| values["controllers"].is_null())
-            .and_then(|name| Some(Chart { name: name.clone(), engine: engine_named(name)?, values }));
-        named.or_else(|| top_level_chart(values, None)).map_or_else(|| subcharts(values), |chart| vec![chart])
+        if let Some(name) = *name
+            && values["controllers"].is_null()
+            && let Some(engine) = engine_named(name)
+        {
+            return vec![Chart { name: name.clone(), engine, values }];
+        }
+        top_level_chart(values, None).map_or_else(|| subcharts(values), |chart| vec![chart])
     });
     read_charts(&charts.collect::<Vec<_>>(), loader)
 }
@@ -192,7 +195,7 @@ fn memcached_flags(values: &Yaml) -> &[Yaml] {
 }
 
 /// The options in `command` and `args` of a generic chart's container, unless it runs something other than the server.
-fn container_flags(values: &Yaml) -> impl Iterator<Item = &Yaml> {
+fn container_flags(values: &Yaml) -> Vec<&Yaml> {
     let mut words = ["command", "args"]
         .into_iter()
         .flat_map(|key| match &values[key] {
@@ -204,7 +207,10 @@ fn container_flags(values: &Yaml) -> impl Iterator<Item = &Yaml> {
     let runs_server = words
         .peek()
         .is_some_and(|first| is_option(first) || first.as_str().and_then(server_binary).is_some());
-    words.skip_while(move |word| !runs_server || !is_option(word))
+    if !runs_server {
+        return Vec::new();
+    }
+    words.skip_while(|word| !is_option(word)).collect()
 }
 
 fn read_charts(charts: &[Chart<'_>], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
@@ -222,19 +228,29 @@ impl Chart<'_> {
     fn containers(&self) -> Vec<Container> {
         let mut roles: Vec<&str> = ROLES.into();
         roles.retain(|role| has_own_settings(&self.values[*role]) && !is_disabled(&self.values[*role]));
-        let common = roles.iter().all(|role| *role == "sentinel").then_some(None);
-        common.into_iter().chain(roles.into_iter().map(Some)).map(|role| self.container(role)).collect()
+        let mut containers = Vec::new();
+        // Sentinels do not get the chart's common settings, so those still need a server.
+        if roles.iter().all(|role| *role == "sentinel") {
+            containers.push(self.container(None));
+        }
+        containers.extend(roles.into_iter().map(|role| self.container(Some(role))));
+        containers
     }
 
     fn container(&self, role: Option<&str>) -> Container {
         let (name, engine, is_sentinel) = (&self.name, self.engine.name(), role == Some("sentinel"));
-        let common = Some(self.values).filter(|_| !is_sentinel);
-        let sections = common.into_iter().chain(role.map(|role| &self.values[role]));
+        let mut sections = Vec::new();
+        if !is_sentinel {
+            sections.push(self.values);
+        }
+        if let Some(role) = role {
+            sections.push(&self.values[role]);
+        }
         let (program, flags): (_, Vec<&Yaml>) = if self.engine == Engine::Memcached {
             (vec![name.with_text(engine)], memcached_flags(self.values).iter().collect())
         } else {
             let binary = format!("{engine}-{}", if is_sentinel { "sentinel" } else { "server" });
-            let flags = sections.clone().flat_map(|section| section["extraFlags"].items());
+            let flags = sections.iter().copied().flat_map(|section| section["extraFlags"].items());
             (
                 vec![name.with_text(binary), name.with_text(CONFIG_PATH)],
                 flags.chain(container_flags(self.values)).collect(),
@@ -242,7 +258,10 @@ impl Chart<'_> {
         };
         // Charts differ in whether they quote a flag, so `--hz 20` counts as two arguments.
         let flags = flags.into_iter().filter_map(Yaml::text).map(mark_variables).flat_map(|flag| {
-            split_words(&flag).filter(|_| flag.starts_with('-')).unwrap_or_else(|| vec![flag])
+            match split_words(&flag) {
+                Some(words) if flag.starts_with('-') => words,
+                _ => vec![flag],
+            }
         });
         let unknown = Unknown::new(
             UnknownScope::AnySetting,
@@ -259,8 +278,8 @@ impl Chart<'_> {
             unknowns: vec![unknown],
             ..Container::default()
         };
-        let config =
-            std::iter::once(name.with_text("")).chain(sections.flat_map(blocks).map(without_template_lines));
+        let config = std::iter::once(name.with_text(""))
+            .chain(sections.into_iter().flat_map(blocks).map(without_template_lines));
         let unseen = FileEntry::Unknown("its Helm chart may provide it".to_owned());
         container.files.insert(Path::new("/"), unseen, name.span());
         container.files.insert(Path::new(CONFIG_PATH), FileEntry::File(config.collect()), name.span());
@@ -277,7 +296,8 @@ impl Chart<'_> {
             return Vec::new();
         }
         let variable = format!("{}_PASSWORD", self.engine.name().to_ascii_uppercase());
-        let password = given("password").filter(|_| given("existingSecret").is_none()).map(mark_placeholders);
+        let password =
+            if given("existingSecret").is_some() { None } else { given("password").map(mark_placeholders) };
         vec![
             MappedText::derived("--requirepass", auth.span),
             password.unwrap_or_else(|| MappedText::unknown(&variable, auth.span)),
@@ -298,8 +318,11 @@ impl Chart<'_> {
         {
             return whole.clone();
         }
-        let engine = image_name(values)
-            .map_or(Some(self.engine), |name| engine_named(name).filter(|_| !name.contains("stack")));
+        let engine = match image_name(values) {
+            Some(name) if name.contains("stack") => None,
+            Some(name) => engine_named(name),
+            None => Some(self.engine),
+        };
         match engine.zip(tag.filter(|tag| tag.starts_with(|c: char| c.is_ascii_digit()))) {
             Some((engine, tag)) => {
                 [tag.with_text(format!("{}:", engine.name())), tag.clone()].into_iter().collect()

@@ -104,6 +104,7 @@ impl Variables {
         let inner = braced.unwrap_or(&reference[1..]);
         let (name, modifier) = inner.split_at(name_length(inner));
         let value = self.values.get(name);
+        // As in a shell, `:-` and `:+` treat an empty value as unset, and `-` and `+` do not.
         let is_set = value.is_some_and(|value| !(value.is_empty() && modifier.starts_with(':')));
         let is_expected = value.is_none() && self.expected.contains(name);
         let expand = |operand: &str| self.expand(&reference.slice_ref(operand), budget, depth + 1);

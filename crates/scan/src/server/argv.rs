@@ -12,7 +12,11 @@ const MEMCACHED_WRAPPERS: [&str; 2] = ["systemd-memcached-wrapper", "start-memca
 
 /// The server that a program is.
 pub(crate) fn server_binary(path: &str) -> Option<(Engine, ConfigKind)> {
-    let name = path.rsplit('/').next().filter(|_| !path.contains("/init.d/"))?;
+    // An init script has the name of the server, but takes other arguments.
+    if path.contains("/init.d/") {
+        return None;
+    }
+    let name = path.rsplit('/').next()?;
     if name == "memcached" || MEMCACHED_WRAPPERS.contains(&name) {
         return Some((Engine::Memcached, ConfigKind::Memcached));
     }
@@ -68,8 +72,12 @@ impl CommandLine {
             let needs_value = option.starts_with("--")
                 && option.known().is_some_and(|option| option.split_whitespace().count() == 1)
                 && !["--save", "--sentinel"].iter().any(|name| option.eq_ignore_ascii_case(name));
-            let forced = usize::from(is_7_or_later && needs_value).min(rest.len());
-            let count = forced + rest[forced..].iter().take_while(|arg| !arg.starts_with("--")).count();
+            // Since 7.0, the word after such an option is its value even if it starts with `--`.
+            let is_next_a_value = is_7_or_later && needs_value;
+            let is_option = |(index, arg): (usize, &MappedText)| {
+                arg.starts_with("--") && !(index == 0 && is_next_a_value)
+            };
+            let count = rest.iter().enumerate().position(is_option).unwrap_or(rest.len());
             parsed.push_directive(option, &rest[..count], is_7_or_later);
             args = &rest[count..];
         }
@@ -91,6 +99,7 @@ impl CommandLine {
             values = &values[..index];
         }
         match (name.as_str(), inline_values + values.len()) {
+            // `--sentinel` alone selects the mode, and is not a directive.
             ("sentinel", 0) => return,
             ("save", 0) if is_7_or_later => line.push_str(" \"\""),
             _ => {}
@@ -115,7 +124,9 @@ impl CommandLine {
         while let Some(arg) = args.next() {
             // memcached ignores operands.
             let Some(option) = arg.strip_prefix('-') else {
-                parsed.unknown_words.extend(starts_unknown(arg).then(|| arg.clone()));
+                if starts_unknown(arg) {
+                    parsed.unknown_words.push(arg.clone());
+                }
                 continue;
             };
             parsed.options.push(&arg.slice(0..1));

@@ -123,6 +123,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
                 let first_new = self.server.unknowns.len();
                 let text = self.drop_unknown_lines(&self.as_deployed(&text));
                 self.server.unknowns.extend(self.process.files.unknown_edit(&path));
+                // Whatever is unknown in an ACL file can only affect users.
                 self.server.unknowns[first_new..]
                     .iter_mut()
                     .for_each(|unknown| unknown.scope = scope.clone());
@@ -138,8 +139,10 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         if !self.is_within_limits(written.span()) {
             return;
         }
-        let lacks_globs = self.server.release.filter(|release| release.versions.first.major < 7);
-        if let Some(Spanned { value: release, .. }) = lacks_globs.filter(|_| written.contains('*')) {
+        if let Some(Spanned { value: release, .. }) = self.server.release
+            && release.versions.first.major < 7
+            && written.contains('*')
+        {
             let title = format!("{release} does not expand `*` in a file name, so it does not start");
             let help = "include each file by its name, or upgrade to Redis 7.0 or later";
             self.loader
@@ -150,6 +153,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         match self.process.files.glob(&pattern, self.loader) {
             Ok(paths) => {
                 for (index, path) in paths.into_iter().enumerate() {
+                    // The first file was counted above.
                     if index == 0 || self.is_within_limits(written.span()) {
                         self.include_file(path, written);
                     }
@@ -273,7 +277,11 @@ pub(crate) fn path_suffixes(path: &Path) -> impl Iterator<Item = PathBuf> {
     /// Enough for `usr/local/etc/redis/redis.conf`.
     const MAX_COMPONENTS: usize = 5;
     let count = path.iter().count();
-    let first = count.saturating_sub(MAX_COMPONENTS).max(usize::from(path.has_root()));
+    let mut first = count.saturating_sub(MAX_COMPONENTS);
+    // The root is a component too, but a suffix must be relative.
+    if path.has_root() {
+        first = first.max(1);
+    }
     (first..count).map(|skipped| path.iter().skip(skipped).collect())
 }
 

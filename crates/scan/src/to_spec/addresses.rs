@@ -131,7 +131,11 @@ pub(crate) fn assume_primary_addresses(instances: &mut [ImportedInstance<'_>]) -
     }
     let mut assumed = Vec::new();
     for (port, mut hosts) in unmatched {
-        let Some(host) = hosts.pop_first().filter(|_| hosts.is_empty()) else { continue };
+        // With several addresses for one port, we cannot know which one belongs to which file.
+        if hosts.len() > 1 {
+            continue;
+        }
+        let Some(host) = hosts.pop_first() else { continue };
         let mut sentinels = instances.iter().filter(|client| !client.is_data_server());
         let is_monitored = sentinels.any(|sentinel| sentinel.primaries().any(|(other, _)| other == host));
         let mut candidates = instances.iter().enumerate().filter(|(_, server)| {

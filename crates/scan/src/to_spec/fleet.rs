@@ -1,4 +1,4 @@
-//! Builds the hosts and topology of an imported spec. `pipeline::import` adds the settings.
+//! Builds the hosts and topology of an imported spec. `import::settings` adds the settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -135,6 +135,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 if hosts.len() > 1 {
                     self.set(record, &["replicas"], list(&hosts[1..]));
                 }
+                // A primary that was not imported has the first host, but no instance.
                 self.add_nodes(record, &hosts, primary_port.is_some().into(), &group.members, port);
             }
         }
@@ -168,7 +169,9 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 .assumptions
                 .push(format!("`{name}` chooses its primary at run time: the spec assumes `{first}`"));
         }
-        if let Some(monitor) = self.monitor(group).filter(|_| group.members.is_empty()) {
+        if let Some(monitor) = self.monitor(group)
+            && group.members.is_empty()
+        {
             let replicas = monitor.replicas.iter().filter(|replica| replica.1 == port);
             hosts.extend(replicas.map(|(address, _)| self.hosts.add(address, "replica")));
         }
@@ -218,7 +221,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let mut hosts = self.hosts.add_servers(members);
         // Containers are declared together, but other sentinels' files may just not have been given.
         let quorum = monitors.iter().filter_map(|monitor| Some(monitor.quorum?.value)).max();
-        let needed = quorum.filter(|_| !first.is_container()).unwrap_or(0).min(MAX_SENTINELS);
+        let needed = if first.is_container() { 0 } else { quorum.unwrap_or(0).min(MAX_SENTINELS) };
         for number in hosts.len() + 1..=needed.try_into().unwrap_or(0) {
             hosts.push(self.hosts.add_placeholder(&format!("sentinel-{number}")));
         }
@@ -242,7 +245,9 @@ impl<'i> SkeletonBuilder<'i, '_> {
             let deployment = (self.target(group).engine.name(), group.name.as_str());
             self.set(deployment, &["sentinel"], RawValue::Table(table));
             // Servers without a file must require the password that their sentinels use.
-            if let Some(password) = shared_password(&[*monitor]).filter(|_| group.members.is_empty()) {
+            if group.members.is_empty()
+                && let Some(password) = shared_password(&[*monitor])
+            {
                 self.set(deployment, &["replication", "password"], password.clone());
             }
         }

@@ -114,6 +114,7 @@ fn clusters(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
             others.extend(members);
         }
     }
+    // Too few nodes for a cluster of their own: they form one together, or belong to the only other cluster.
     if others.len() >= MIN_SHARDS {
         clusters.push(cluster("cluster".to_owned(), others));
     } else if let [only] = clusters.as_mut_slice() {
@@ -124,6 +125,7 @@ fn clusters(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
 
 /// The server that `server` replicates from.
 fn upstream(instances: &[ImportedInstance<'_>], server: &ImportedInstance<'_>) -> Option<Primary> {
+    // Pods with a sentinel beside the server get their roles at run time. Assume that the first pod is the primary.
     let imported = declared_upstream(instances, server).or_else(|| {
         find_in_pod(instances, server, ConfigKind::Sentinel)?;
         instances.iter().position(|first| first.is_copy_of(server))
@@ -143,7 +145,9 @@ fn find_in_pod(
     pod: &ImportedInstance<'_>,
     kind: ConfigKind,
 ) -> Option<usize> {
-    pod.platform().filter(|platform| *platform == Platform::Kubernetes)?;
+    if pod.platform() != Some(Platform::Kubernetes) {
+        return None;
+    }
     instances.iter().position(|other| other.server.kind == kind && pod.shares_loopback_with(other))
 }
 
@@ -214,8 +218,14 @@ fn monitored_group(
     address: Option<&(String, u16)>,
 ) -> Option<usize> {
     let server = address.and_then(|(host, port)| find_server(instances, sentinel, host, *port));
-    let only_neighbor =
-        || find_in_pod(instances, sentinel, ConfigKind::Server).filter(|_| sentinel.monitored.len() == 1);
+    // If the address matches nothing, a sentinel with one primary probably monitors the server in its own pod.
+    let only_neighbor = || {
+        if sentinel.monitored.len() == 1 {
+            find_in_pod(instances, sentinel, ConfigKind::Server)
+        } else {
+            None
+        }
+    };
     if let Some(server) = server.or_else(only_neighbor) {
         return groups.iter().position(|group| group.members.contains(&server));
     }

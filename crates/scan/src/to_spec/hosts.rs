@@ -45,7 +45,8 @@ impl<'i, 's> Hosts<'i, 's> {
         {
             return name.clone();
         }
-        let label = address.split('.').next().filter(|_| address.parse::<IpAddr>().is_err());
+        let is_ip = address.parse::<IpAddr>().is_ok();
+        let label = if is_ip { None } else { address.split('.').next() };
         self.insert(label.unwrap_or(fallback), Some(address.to_owned()))
     }
 
@@ -69,8 +70,10 @@ impl<'i, 's> Hosts<'i, 's> {
             Some(address) => self.add(address, &deployment_name(instance, "cache-1")),
             None => self.add_by_path(instance),
         };
-        let container = instance.server.runtime.as_ref().filter(|_| instance.is_container());
-        let limit = container.and_then(|runtime| Some(runtime.memory_limit?.value));
+        let limit = match &instance.server.runtime {
+            Some(runtime) if instance.is_container() => runtime.memory_limit.map(|limit| limit.value),
+            _ => None,
+        };
         self.by_name.entry(name.clone()).or_default().memory_limits.push(limit);
         name
     }
@@ -91,7 +94,11 @@ impl<'i, 's> Hosts<'i, 's> {
         }
         let same_stem =
             self.instances.iter().filter(|other| other.server.path().file_stem() == path.file_stem());
-        let name = dir.filter(|_| same_stem.count() > 1).or(path.file_stem()).unwrap_or_default();
+        // Only the directory distinguishes `a/redis.conf` from `b/redis.conf`.
+        let name = match dir {
+            Some(dir) if same_stem.count() > 1 => dir,
+            _ => path.file_stem().unwrap_or_default(),
+        };
         let name = sanitize_name(&name.to_string_lossy()).replace('.', "-");
         if name.starts_with(|c: char| c.is_ascii_digit()) { format!("host-{name}") } else { name }
     }
@@ -103,6 +110,7 @@ impl<'i, 's> Hosts<'i, 's> {
                 name.clone()
             });
             set_path(&mut draft.root, &["hosts", &name, "address"], RawValue::Text(address));
+            // One server without a limit makes the sum unknown.
             let memory = host.memory_limits.iter().try_fold(0_u64, |sum, limit| sum.checked_add((*limit)?));
             if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
                 set_path(&mut draft.root, &["hosts", &name, "memory"], RawValue::Text(format_size(bytes)));

@@ -107,6 +107,7 @@ fn add_option(options: &mut RawTable, name: &str, value: Option<String>, span: S
             RawValue::List(vec![RawNode { value: RawValue::Text(text), span }])
         }
         (Some(text), _) => match text.parse::<i64>() {
+            // `0700` must keep its zero, so it stays text.
             Ok(number) if number.to_string() == text => RawValue::Integer(number),
             _ => RawValue::Text(text),
         },

@@ -18,9 +18,11 @@ pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String
 
 /// The name of a container's service or workload, or else one from the server's file.
 pub(super) fn deployment_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
-    match instance.server.path().iter().next().filter(|_| instance.is_container()) {
-        Some(workload) => without_roles(sanitize_name(&workload.to_string_lossy()).split('-'), fallback),
-        None => sanitize_name(&name_from_path(instance.server, fallback)),
+    match instance.server.path().iter().next() {
+        Some(workload) if instance.is_container() => {
+            without_roles(sanitize_name(&workload.to_string_lossy()).split('-'), fallback)
+        }
+        _ => sanitize_name(&name_from_path(instance.server, fallback)),
     }
 }
 

@@ -30,7 +30,9 @@ pub(super) fn read_server(
     target: &Target,
     secrets: &mut ImportedSecrets,
 ) -> ServerTables {
-    let lines: Vec<SourceLine<'_>> = server.lines().filter(|_| server.kind != ConfigKind::Acl).collect();
+    // The lines of an ACL file are also in `acl_file`, and are read from there.
+    let lines: Vec<SourceLine<'_>> =
+        if server.kind == ConfigKind::Acl { Vec::new() } else { server.lines().collect() };
     let mut tables = ServerTables::default();
     if let Some((source, file)) = &server.acl_file {
         for (_, user) in file.users() {
@@ -54,7 +56,8 @@ pub(super) fn read_server(
     }
     if !tables.users.entries.is_empty() {
         // With an ACL file, `requirepass` has no effect.
-        let password = tables.config.get("requirepass").filter(|_| server.acl_file.is_none()).cloned();
+        let password =
+            if server.acl_file.is_some() { None } else { tables.config.get("requirepass").cloned() };
         tables.add_implicit_default_user(server.start_span(), password, target);
     }
     tables

@@ -39,8 +39,11 @@ const TOOL_WORDS: [&str; 6] = ["exporter", "operator", "insight", "commander", "
 impl UnsupportedFormat {
     /// The lines besides [`Self::server_line`] that name the image or chart of a server.
     pub(crate) fn other_server_lines<'t>(self, path: &Path, text: &'t str) -> impl Iterator<Item = &'t str> {
-        let first =
-            self.server_line(path, text).filter(|line| self != Self::Chart && names_image_or_chart(line));
+        let first = if self == Self::Chart {
+            None
+        } else {
+            self.server_line(path, text).filter(|line| names_image_or_chart(line))
+        };
         code_lines(text).filter(move |line| {
             first.is_some_and(|first| !std::ptr::eq(first, *line)) && names_image_or_chart(line)
         })
@@ -61,7 +64,8 @@ impl UnsupportedFormat {
     pub(crate) fn server_line<'t>(self, path: &Path, text: &'t str) -> Option<&'t str> {
         let mut lines = code_lines(text);
         match self {
-            Self::Shell => mentions_server(text).then(|| docker_run(text))?,
+            Self::Shell if mentions_server(text) => docker_run(text),
+            Self::Shell => None,
             Self::Terraform => lines.find(|line| match first_word(line) {
                 "source" => line.contains("elasticache"),
                 "data" => false,

@@ -136,6 +136,7 @@ fn is_yaml_template(text: &str) -> bool {
     if !TEMPLATE_TAGS.iter().any(|tag| text.contains(tag)) {
         return false;
     }
+    // A line that is indented further than `scalar_margin` continues the scalar above it.
     let (mut scalar_margin, mut is_block) = (usize::MAX, false);
     code_lines(text).any(|line| {
         if indentation(line) > scalar_margin {

@@ -112,8 +112,11 @@ impl<'a> Module<'a> {
         let reference = &body["parameter_group_name"];
         let declared = self.resolve(reference, "parameter_group", "name");
         let declared = declared.and_then(|found| groups.iter().find(|group| group.is_declared_by(found)));
-        let default = text(reference).known().and_then(ParameterGroup::named_default);
-        let default = default.or_else(|| reference.is_null().then(ParameterGroup::implied_default));
+        let default = if reference.is_null() {
+            Some(ParameterGroup::implied_default())
+        } else {
+            text(reference).known().and_then(ParameterGroup::named_default)
+        };
         let group = declared.or(default.as_ref());
 
         let (version, is_stated) = self.version(name, body, group)?;
@@ -230,8 +233,9 @@ impl<'a> Module<'a> {
         let by_mode =
             body["cluster_mode"].as_str().filter(|mode| !mode.contains("${")).map(|mode| mode != "disabled");
         let several = shards.known().filter(|shards| shards.value > 1);
-        if let Some((shards, false)) =
-            several.filter(|_| body["cluster_mode"].as_str().is_none()).zip(by_group)
+        if let Some(shards) = several
+            && by_group == Some(false)
+            && body["cluster_mode"].as_str().is_none()
         {
             self.diagnostics.push(mistake(
                 shards.span,
@@ -242,9 +246,18 @@ impl<'a> Module<'a> {
         let is_single = body["parameter_group_name"].is_null()
             || body["replication_group_id"].is_null()
             || nodes.known().is_some_and(|nodes| nodes.value > 1);
-        let has_one_shard =
-            (shards.is_absent() && body["cluster_mode"].is_null() && is_single).then_some(false);
-        let is_cluster = by_mode.or(several.map(|_| true)).or(by_group).or(has_one_shard);
+        let has_one_shard = shards.is_absent() && body["cluster_mode"].is_null() && is_single;
+        let is_cluster = if by_mode.is_some() {
+            by_mode
+        } else if several.is_some() {
+            Some(true)
+        } else if by_group.is_some() {
+            by_group
+        } else if has_one_shard {
+            Some(false)
+        } else {
+            None
+        };
         if is_cluster.is_none() {
             cache.unknown(Property::Topology.name(), cache.name.span, "it may be a cluster");
         }
@@ -263,21 +276,36 @@ impl<'a> Module<'a> {
                 "raise this number",
             ));
         }
-        cache.set_topology(Some(shards).filter(|_| is_cluster == Some(true)), replicas.unwrap_or(zero));
+        let shards = if is_cluster == Some(true) { Some(shards) } else { None };
+        cache.set_topology(shards, replicas.unwrap_or(zero));
+        self.failover(cache, body, replicas, is_cluster);
+    }
 
+    /// Checks automatic failover and Multi-AZ, and derives `survives` from them. `replicas` and `is_cluster` are `None`
+    /// if the resource does not show them.
+    fn failover(
+        &mut self,
+        cache: &mut ManagedCache,
+        body: &Yaml,
+        replicas: Option<Spanned<i64>>,
+        is_cluster: Option<bool>,
+    ) {
         let [failover, multi_az] =
             ["automatic_failover_enabled", "multi_az_enabled"].map(|name| argument::<bool>(&body[name]));
         let is_on = |flag: Argument<bool>| flag.known().filter(|flag| flag.value).map(|flag| flag.span);
         let is_off = |flag: Argument<bool>| flag.is_absent() || flag.known().is_some_and(|flag| !flag.value);
         let alone = replicas.filter(|replicas| replicas.value == 0);
-        let needs_replica = is_on(multi_az).or(is_on(failover).filter(|_| is_cluster == Some(false)));
+        let needs_replica =
+            if is_cluster == Some(false) { is_on(multi_az).or(is_on(failover)) } else { is_on(multi_az) };
         if let Some((replicas, flag)) = alone.zip(needs_replica) {
             let help = "add a replica, or turn off `automatic_failover_enabled` and `multi_az_enabled`";
             self.diagnostics.push(
                 mistake(replicas.span, "a failover needs a replica, but there is only the primary", help)
                     .related(flag, "turned on here"),
             );
-        } else if let Some(span) = is_on(multi_az).filter(|_| is_off(failover)) {
+        } else if let Some(span) = is_on(multi_az)
+            && is_off(failover)
+        {
             self.diagnostics.push(mistake(
                 span,
                 "Multi-AZ needs automatic failover",

@@ -44,7 +44,9 @@ impl<'a> ParameterGroup<'a> {
                 None => group.unknown_span = Some(block.span),
             }
         }
-        if let Some(name) = group.family.filter(|_| !group.is_for_old_version()) {
+        if let Some(name) = group.family
+            && !group.is_for_old_version()
+        {
             let mut known: Vec<&str> =
                 ELASTICACHE.versions.iter().map(|version| version.family.as_str()).collect();
             known.dedup();
@@ -77,8 +79,10 @@ impl<'a> ParameterGroup<'a> {
         let family = name.value.strip_prefix("default.")?;
         let of_cluster = family.strip_suffix(".cluster.on");
         let at_name = |text| Spanned::new(text, name.span);
-        let parameters =
-            Vec::from_iter(of_cluster.and(Some((at_name(CLUSTER_ENABLED), Argument::Known(at_name("yes"))))));
+        let mut parameters = Vec::new();
+        if of_cluster.is_some() {
+            parameters.push((at_name(CLUSTER_ENABLED), Argument::Known(at_name("yes"))));
+        }
         Some(ParameterGroup {
             family: Some(at_name(of_cluster.unwrap_or(family))),
             parameters,
@@ -106,7 +110,8 @@ impl<'a> ParameterGroup<'a> {
     pub(super) fn enables_cluster(&self) -> Option<bool> {
         match self.parameters.iter().find(|(name, _)| name.value == CLUSTER_ENABLED) {
             Some((_, value)) => value.known().map(|value| value.value == "yes"),
-            None => (self.unknown_span.is_none() && !self.is_implied).then_some(false),
+            None if self.unknown_span.is_some() || self.is_implied => None,
+            None => Some(false),
         }
     }
 
@@ -118,7 +123,8 @@ impl<'a> ParameterGroup<'a> {
         stated: Option<Span>,
         diagnostics: &mut Diagnostics,
     ) {
-        if let Some((family, stated)) = self.family.zip(stated).filter(|_| !self.has_family(&version.family))
+        if let (Some(family), Some(stated)) = (self.family, stated)
+            && !self.has_family(&version.family)
         {
             let title = format!(
                 "{} needs the family `{}`, not `{}`",
@@ -137,11 +143,14 @@ impl<'a> ParameterGroup<'a> {
         for (name, value) in self.parameters.iter().filter(|(name, _)| name.value != CLUSTER_ENABLED) {
             let finding = family.validate(*name, value.known(), Some(version.version.first));
             let is_valid = finding.as_ref().is_none_or(|finding| finding.level != Level::Error);
+            // `read` has reported what is wrong for the whole family. Only what depends on the version is new.
             let is_new = is_checked_here
                 || stated.is_some()
                     && self.has_family(&version.family)
                     && family.validate(*name, value.known(), None).is_none();
-            diagnostics.extend(finding.filter(|_| is_new));
+            if is_new {
+                diagnostics.extend(finding);
+            }
             match *value {
                 Argument::Known(value) if is_valid => {
                     // A warning about the name then has one place, and is shown once.
@@ -163,6 +172,7 @@ impl<'a> ParameterGroup<'a> {
             );
             return;
         }
+        // The service's defaults are not always those of a spec, so the unset parameters count too.
         let is_unset = |name: &str| {
             name != CLUSTER_ENABLED && self.parameters.iter().all(|(other, _)| other.value != name)
         };

@@ -111,10 +111,12 @@ impl<'a> Module<'a> {
         let is_open = body["no_password_required"].is_true()
             || mode["type"].as_str().is_some_and(|kind| kind.starts_with("no-password"));
         let is_enabled = access.split_whitespace().rfind(|word| ["on", "off"].contains(word)) == Some("on");
-        let rules = access.split_whitespace().filter(|word| !["on", "off"].contains(word));
+        let mut rules: Vec<&str> =
+            access.split_whitespace().filter(|word| !["on", "off"].contains(word)).collect();
         // A stand-in has the wrong engine for a user without a password.
-        let rules: Vec<&str> =
-            rules.chain((is_open && is_enabled && cache.is_server).then_some("nopass")).collect();
+        if is_open && is_enabled && cache.is_server {
+            rules.push("nopass");
+        }
         let rules = if rules.is_empty() { "-@all".to_owned() } else { rules.join(" ") };
         cache.add_user(&name, Spanned::new(&rules, access.span), is_enabled, passwords.len());
     }

@@ -11,13 +11,16 @@ use crate::yaml::Yaml;
 
 /// The override files that Compose looks for, by priority. Empty unless it reads `path` by default.
 pub(super) fn override_files(path: &Path) -> Vec<PathBuf> {
+    if !is_default_compose_file(path) {
+        return Vec::new();
+    }
     let names = [
         "compose.override.yml",
         "compose.override.yaml",
         "docker-compose.override.yml",
         "docker-compose.override.yaml",
     ];
-    names.iter().filter(|_| is_default_compose_file(path)).map(|name| path.with_file_name(name)).collect()
+    names.iter().map(|name| path.with_file_name(name)).collect()
 }
 
 pub(crate) fn is_default_compose_file(path: &Path) -> bool {
@@ -35,6 +38,7 @@ pub(crate) fn compose_projects(files: &[(&Path, &str)]) -> Vec<Vec<usize>> {
     let default = files.iter().position(|(path, _)| is_default_compose_file(path));
     let candidates = default.map(|default| override_files(files[default].0)).unwrap_or_default();
     let automatic = candidates.iter().find_map(|name| files.iter().position(|(path, _)| path == name));
+    // Later entries replace earlier ones, so the default file wins, and after it the first that defines a service.
     let mut defined_in = BTreeMap::new();
     for index in (0..files.len()).rev().chain(default) {
         defined_in.extend(outlines[index].complete.iter().map(|service| (service, index)));

@@ -34,6 +34,15 @@ struct MountSpec {
     span: Span,
 }
 
+/// Equal for two mounts of the same storage.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum StorageId<'a> {
+    /// A relative path, which files in different directories write differently.
+    Resolved(PathBuf),
+    /// The name of a volume, or a path on the host.
+    AsWritten(&'a str),
+}
+
 /// The mounts of all services.
 pub(super) struct Mounts<'p> {
     project: &'p Project,
@@ -170,8 +179,11 @@ impl<'p> Mounts<'p> {
                     Some(MountSource::Bind(path) | MountSource::Volume(path)) if !mount.is_read_only => path,
                     _ => continue,
                 };
-                let key = self.project.resolve_path(storage).ok().filter(|_| storage.starts_with('.'));
-                let key = (key.ok_or(storage.as_str()), profiles.clone());
+                let id = match self.project.resolve_path(storage) {
+                    Ok(path) if storage.starts_with('.') => StorageId::Resolved(path),
+                    _ => StorageId::AsWritten(storage.as_str()),
+                };
+                let key = (id, profiles.clone());
                 let (user, span) = *first_users.entry(key).or_insert((service.name.as_str(), mount.span));
                 let has_replicas = runtime.replicas.is_some_and(|replicas| replicas.value > 1);
                 mount.shared_with = (has_replicas || user != service.name.as_str()).then_some(span);
@@ -248,6 +260,7 @@ impl MountSpec {
         let (source, target, options) = match text.split(':').collect::<Vec<_>>()[..] {
             [target] => ("", target, ""),
             [target, options @ ("ro" | "rw")] => ("", target, options),
+            // A Windows path such as `C:\data` has a colon of its own.
             [drive, path, target, ref options @ ..] if drive.len() == 1 && target.starts_with('/') => {
                 (&text[..path.len() + 2], target, options.first().copied().unwrap_or_default())
             }

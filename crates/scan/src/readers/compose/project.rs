@@ -85,7 +85,10 @@ impl Project {
             return Err(ReadError::Unavailable("its path depends on a variable".to_owned()));
         };
         let is_relative = !known.starts_with(['/', '~']) && !known.contains(':');
-        let dir = self.dirs.get(&path.span().source).filter(|_| is_relative).ok_or(ReadError::NotFound)?;
+        if !is_relative {
+            return Err(ReadError::NotFound);
+        }
+        let dir = self.dirs.get(&path.span().source).ok_or(ReadError::NotFound)?;
         Ok(loader::normalize(&dir.join(known)))
     }
 
@@ -133,6 +136,7 @@ impl Project {
                 }
             }
         }
+        // A template for `.env` shows which variables users are expected to set, but not their real values.
         for name in dotenv::EXAMPLE_FILES {
             let text =
                 loader.files.read_as(&scope.dir.join(name), FileKind::Confidential).unwrap_or_default();

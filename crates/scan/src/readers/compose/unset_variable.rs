@@ -21,7 +21,7 @@ pub(super) fn check(
     project: &Project,
     loader: &mut Loader<'_>,
 ) -> Result<(), LimitExceeded> {
-    let Some((placeholder, is_quoted)) =
+    let Some(UnknownPassword { placeholder, is_quoted }) =
         ["command", "entrypoint"].iter().find_map(|key| password(&service.definition[key]))
     else {
         return Ok(());
@@ -54,14 +54,20 @@ pub(super) fn check(
     Ok(())
 }
 
-/// The value of `--requirepass` if it is unknown, and whether it stays an argument when it is empty.
-fn password(command: &Yaml) -> Option<(MappedText, bool)> {
+struct UnknownPassword {
+    placeholder: MappedText,
+    /// Whether it stays an argument when it is empty.
+    is_quoted: bool,
+}
+
+/// The value of `--requirepass`, if it is unknown.
+fn password(command: &Yaml) -> Option<UnknownPassword> {
     let items = command.one_or_many().iter().filter_map(Yaml::text);
     let words = items.flat_map(|item| item.split_whitespace().map(move |word| (item, word)));
     let (item, word) = words.skip_while(|(_, word)| *word != "--requirepass").nth(1)?;
     let value = item.slice_ref(word.trim_matches(['"', '\'', '\\']));
     let is_quoted = word.len() == item.len() || !word.starts_with('$');
-    value.known().is_none().then_some((value, is_quoted))
+    value.known().is_none().then_some(UnknownPassword { placeholder: value, is_quoted })
 }
 
 /// Whether Compose fails on the service unless something sets variables, as an installer does.

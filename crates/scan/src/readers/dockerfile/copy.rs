@@ -84,7 +84,7 @@ impl Destination {
     }
 
     /// Where a single file ends up. A destination without a final slash is a directory if the image has one there,
-    /// which only its name can tell us.
+    /// which we can only guess from its name.
     fn file_path(&self, source: &Path) -> PathBuf {
         const DIRECTORIES: [&str; 12] =
             ["app", "bin", "conf", "config", "data", "etc", "opt", "redis", "root", "sbin", "tmp", "valkey"];

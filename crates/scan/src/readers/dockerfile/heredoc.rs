@@ -17,12 +17,12 @@ pub(super) fn extract(text: &str) -> (String, Heredocs) {
             continue;
         }
         is_run |= line.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("RUN"));
-        match find_delimiter(line).filter(|_| is_run) {
-            Some((column, delimiter)) => {
+        match find_delimiter(line) {
+            Some((column, delimiter)) if is_run => {
                 pending.push((masked.len() + column, delimiter));
                 masked += &line.replace("<<", "__");
             }
-            None => masked += line,
+            _ => masked += line,
         }
         if line.trim_end().ends_with('\\') {
             continue;

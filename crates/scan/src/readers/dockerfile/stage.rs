@@ -131,7 +131,9 @@ impl<'a> Builder<'a> {
             }
             Instruction::Entrypoint(entrypoint) => {
                 self.stage.container.entrypoint = Some(self.arguments(&entrypoint.arguments));
-                self.stage.container.command.take_if(|_| !self.stage.has_own_command);
+                if !self.stage.has_own_command {
+                    self.stage.container.command = None;
+                }
             }
             Instruction::Healthcheck(check) => {
                 self.stage.container.exec_probes.clear();
@@ -169,7 +171,9 @@ impl<'a> Builder<'a> {
         for (name, value) in assignments {
             self.budget.spend(self.text.len(), name.span())?;
             let is_used_in_build = self.text.matches(name.as_str()).nth(1).is_some();
-            self.stage.container.env.set(&name, value.clone(), (!is_used_in_build).then(|| name.span()));
+            // Only a variable with a span can be reported as unused.
+            let declared_at = if is_used_in_build { None } else { Some(name.span()) };
+            self.stage.container.env.set(&name, value.clone(), declared_at);
             self.stage.variables.values.insert(name.to_string(), value);
             self.stage.env_names.insert(name.to_string());
         }
@@ -245,6 +249,7 @@ impl<'a> Builder<'a> {
 
     fn absolute(&self, path: &MappedText, loader: &mut Loader<'_>) -> Result<PathBuf, LimitExceeded> {
         let container = &self.stage.container;
+        // Without `WORKDIR`, the base image decides. A command that does nothing ends in its directory.
         let dir = container.working_dir.clone().unwrap_or_else(|| {
             let entrypoint = Some(vec![path.with_text("true")]);
             Container { image: container.image.clone(), entrypoint, ..Container::default() }

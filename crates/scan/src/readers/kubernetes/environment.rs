@@ -55,7 +55,10 @@ impl Pod<'_> {
                 env.unread_source = Some(span);
                 continue;
             };
-            for key in resource.data.keys().take_while(|_| self.manifests.budget.add_items(1)) {
+            for key in resource.data.keys() {
+                if !self.manifests.budget.add_items(1) {
+                    break;
+                }
                 let name = format!("{prefix}{key}");
                 let value = resource.value(key, span).unwrap_or_else(|| MappedText::unknown(&name, span));
                 self.manifests.budget.add_bytes(name.len() + value.len());
@@ -127,6 +130,7 @@ impl Pod<'_> {
             if !env.contains(name) && name.contains(char::is_lowercase) {
                 return None;
             }
+            // The kubelet adds variables such as `REDIS_SERVICE_HOST` for the Services of the namespace.
             let service_link =
                 || name.contains("_SERVICE_").then(|| MappedText::unknown(name, written.span()));
             let value = env.read(name).or_else(service_link)?;

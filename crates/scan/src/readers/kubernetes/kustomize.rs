@@ -146,9 +146,12 @@ impl Kustomization {
         let generate = |generator: &Yaml| {
             let entries = |field: &str| generator[field].items().iter().filter_map(Yaml::text);
             let is_complete = generator["envs"].is_null() && generator["behavior"].as_str() != Some("merge");
+            if !is_complete {
+                return None;
+            }
             Some(Resource {
                 kind: "ConfigMap".to_owned(),
-                name: generator["name"].text().filter(|_| is_complete)?.clone(),
+                name: generator["name"].text()?.clone(),
                 data: entries("files")
                     .filter_map(file)
                     .chain(entries("literals").filter_map(literal))
@@ -191,6 +194,9 @@ impl Kustomization {
 
     /// Reports the first change to a server's files, or to what is named like a server and declared elsewhere.
     pub(super) fn unchecked_changes(&self, resources: &[Resource]) -> Option<Diagnostic> {
+        if !self.is_input {
+            return None;
+        }
         let mounted: BTreeSet<_> =
             resources.iter().filter(|map| map.is_used.get()).map(|map| map.name.as_str()).collect();
         let is_server = |name: Option<&str>| {
@@ -203,15 +209,17 @@ impl Kustomization {
                 && is_server(patch.name.as_deref())
                 && patch.kind.as_deref().is_none_or(affects_servers)
         });
-        let images = self.yaml["images"].items().iter().filter(|_| !self.has_overridden_server_image.get());
-        let names = images.chain(self.yaml["helmCharts"].items()).map(|entry| &entry["name"]);
+        // An override that was applied to a server here has been checked with that server.
+        let images = if self.has_overridden_server_image.get() { &[] } else { self.yaml["images"].items() };
+        let names = images.iter().chain(self.yaml["helmCharts"].items()).map(|entry| &entry["name"]);
         let named = names.filter(|name| is_server(name.as_str())).map(|name| name.span);
-        let span = patches.map(|patch| patch.span).chain(named).next().filter(|_| self.is_input)?;
+        let span = patches.map(|patch| patch.span).chain(named).next()?;
         let title = "what this kustomization does to a server is not checked";
         Some(Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help(self.help()))
     }
 
     fn help(&self) -> String {
+        // The input chooses the name of the directory, and the command must be safe to paste.
         let is_plain = |dir: &&str| {
             !dir.starts_with('-') && dir.chars().all(|c| c.is_ascii_alphanumeric() || "/._+-".contains(c))
         };
@@ -226,7 +234,9 @@ impl Kustomization {
 
 /// Whether a strategic merge patch or a list of JSON Patch operations only sets harmless fields.
 fn is_harmless(patch: &Yaml) -> bool {
-    if let Some(path) = patch["path"].as_str().filter(|_| !patch["op"].is_null()) {
+    if let Some(path) = patch["path"].as_str()
+        && !patch["op"].is_null()
+    {
         let is_added = patch["op"].as_str() == Some("add") && !patch["value"].entries().is_empty();
         return path.split('/').any(|field| field != "name" && HARMLESS_FIELDS.contains(&field))
             || is_added && is_harmless(&patch["value"]);

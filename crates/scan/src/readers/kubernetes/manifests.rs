@@ -178,7 +178,9 @@ fn without_crds(text: &MappedText) -> MappedText {
 fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
     let mut errors = Diagnostics::default();
     let documents = Yaml::parse_or_report(&without_crds(text), &mut errors);
-    if let Some(error) = errors.iter().find_map(Diagnostic::span).filter(|_| text.contains("Secret")) {
+    if let Some(error) = errors.iter().find_map(Diagnostic::span)
+        && text.contains("Secret")
+    {
         let source = loader.sources.get(error.source);
         let line = text.slice(source.line_range(source.line_column(error.start).line));
         loader.sources.secret_spans.push(line.slice_ref(line.trim()).span());
@@ -205,7 +207,9 @@ fn secret_data(secret: &Yaml, loader: &mut Loader<'_>) -> BTreeMap<String, FileE
     let mut data = BTreeMap::new();
     for field in ["data", "stringData"] {
         for (key, value) in secret[field].entries() {
-            loader.sources.secret_spans.extend(value.text().map(|_| value.span));
+            if value.text().is_some() {
+                loader.sources.secret_spans.push(value.span);
+            }
             let text = value
                 .as_str()
                 .and_then(|text| if field == "data" { decode(text) } else { Some(text.into()) });

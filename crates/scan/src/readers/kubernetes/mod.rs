@@ -58,19 +58,27 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
 
 /// The server configuration in a `ConfigMap` that no server here mounts.
 fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    if map.is_used.get() {
+        return Vec::new();
+    }
     let server = |(key, entry): (&String, &FileEntry)| {
         let FileEntry::File(text) = entry else { return None };
         let is_named = mentions_server(key) || key.contains("sentinel") || mentions_server(map.name.as_str());
         let is_config = is_named && (key.ends_with("conf") || key.ends_with("config"));
-        let kind = ConfigKind::detect(Path::new(key), text).filter(|_| is_config)?;
+        if !is_config {
+            return None;
+        }
+        let kind = ConfigKind::detect(Path::new(key), text)?;
         let name = MappedText::derived(format!("{}/{key}", map.name.as_str()), map.name.span());
         let mut server = ExistingServer::new(kind, &name);
         let syntax = if kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
         server.add_config(text, syntax, &Process::default(), loader);
-        server.runtime =
-            Some(Runtime::managed()).filter(|_| kind != ConfigKind::Acl && server.lines().next().is_some());
+        // With a runtime, but without an engine or any line, it would count as a fork.
+        if kind != ConfigKind::Acl && server.lines().next().is_some() {
+            server.runtime = Some(Runtime::managed());
+        }
         Some(server)
     };
-    let servers = map.data.iter().filter(|_| !map.is_used.get()).filter_map(server);
+    let servers = map.data.iter().filter_map(server);
     servers.take_while(|server| manifests.budget.add_server(server)).collect()
 }

@@ -30,17 +30,21 @@ impl<'a> Pod<'a> {
     pub(super) fn addresses(&self, services: &[&Resource]) -> Vec<String> {
         let subdomain = self.workload.spec()["serviceName"].as_str().or(self.spec["subdomain"].as_str());
         let own = self.hostname().zip(subdomain).map(|(host, subdomain)| format!("{host}.{subdomain}"));
+        let mut addresses = Vec::new();
         // The first address identifies the pod, so one without a DNS name of its own gets a stand-in.
-        let needs_stand_in = own.is_none() && (services.is_empty() || self.has_replicas());
-        let stand_in = needs_stand_in.then(|| format!("{}-{}", self.workload.name.as_str(), self.ordinal));
-        let names = own.as_deref().into_iter().chain(services.iter().map(|service| service.name.as_str()));
+        if own.is_none() && (services.is_empty() || self.has_replicas()) {
+            addresses.push(format!("{}-{}", self.workload.name.as_str(), self.ordinal));
+        }
+        if let Some(own) = &own {
+            addresses.extend(dns_names(own, self.workload));
+        }
+        for service in services {
+            addresses.extend(dns_names(service.name.as_str(), self.workload));
+        }
         let ips = services.iter().filter_map(|service| number::<IpAddr>(&service.spec()["clusterIP"]));
-        stand_in
-            .into_iter()
-            .chain(names.flat_map(|name| dns_names(name, self.workload)))
-            .chain(ips.map(|ip| ip.to_string()))
-            .chain(self.hostname().map(str::to_owned))
-            .collect()
+        addresses.extend(ips.map(|ip| ip.to_string()));
+        addresses.extend(self.hostname().map(str::to_owned));
+        addresses
     }
 
     pub(super) fn network_mode(&self) -> Option<Spanned<NetworkMode>> {
@@ -104,12 +108,13 @@ fn service_port(port: &Yaml, service: &Resource, container: &Yaml) -> Option<Pub
     };
     let is_public =
         |ip: &&Yaml| number::<std::net::Ipv4Addr>(ip).is_some_and(|ip| !ip.is_private() && !ip.is_loopback());
-    let external = spec["externalIPs"].items().iter().find(is_public).filter(|_| scope == PortScope::Cluster);
-    Some(external.map_or(entry, |ip| PublishedPort {
-        scope: PortScope::AllInterfaces,
-        span: ip.span,
-        ..entry
-    }))
+    // `externalIPs` exposes a Service whatever its type is.
+    if scope == PortScope::Cluster
+        && let Some(ip) = spec["externalIPs"].items().iter().find(is_public)
+    {
+        return Some(PublishedPort { scope: PortScope::AllInterfaces, span: ip.span, ..entry });
+    }
+    Some(entry)
 }
 
 pub(super) fn service_scope(service_type: &Yaml, annotations: &Yaml, spec: &Yaml) -> PortScope {

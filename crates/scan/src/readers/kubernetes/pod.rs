@@ -47,6 +47,7 @@ pub(super) fn read_workload(
         }
         servers.extend(found);
     }
+    // The quorum in `sentinel monitor` cannot be compared with an unknown number of sentinels.
     if kind == Workload::DaemonSet || replicas.is_none() && !spec["replicas"].is_null() {
         for sentinel in servers.iter_mut().filter(|server| server.kind == ConfigKind::Sentinel) {
             let scope = UnknownScope::Setting("sentinel monitor".to_owned());
@@ -74,7 +75,11 @@ impl<'a> Pod<'a> {
     }
 
     pub(super) fn hostname(&self) -> Option<&str> {
-        self.spec["hostname"].as_str().filter(|_| self.kind != Workload::StatefulSet).or(self.name.as_deref())
+        // A StatefulSet overwrites `hostname` with the name of each pod.
+        if self.kind == Workload::StatefulSet {
+            return self.name.as_deref();
+        }
+        self.spec["hostname"].as_str().or(self.name.as_deref())
     }
 
     pub(super) fn label(&self, key: &str) -> Option<String> {
@@ -97,6 +102,7 @@ impl<'a> Pod<'a> {
         let (mut volumes, services) = (Volumes::new(self), self.services());
         for yaml in self.spec["initContainers"].items().iter().filter(|container| !is_sidecar(container)) {
             if let Some(mut container) = self.container(yaml, &volumes) {
+                // It runs its image's own entrypoint, which we cannot see, and which may write to the volumes.
                 if container.entrypoint.is_none() && container.command.is_none() {
                     container.entrypoint = Some(vec![MappedText::unknown("ENTRYPOINT", yaml["image"].span)]);
                 }
@@ -121,9 +127,12 @@ impl<'a> Pod<'a> {
         servers
     }
 
-    /// Returns `None` for a container without an image, which can only be a patch.
+    /// Returns `None` for a container without an image, which can only be a patch, and once the budget is spent.
     fn container(&self, yaml: &Yaml, volumes: &Volumes<'_>) -> Option<Container> {
-        let image = yaml["image"].text().filter(|_| !self.manifests.budget.is_exceeded())?;
+        if self.manifests.budget.is_exceeded() {
+            return None;
+        }
+        let image = yaml["image"].text()?;
         let mut env = self.environment(yaml);
         let [entrypoint, command] = self.command_line(yaml, &mut env);
         let mut container = Container {

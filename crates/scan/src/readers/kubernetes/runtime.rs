@@ -32,7 +32,11 @@ impl Pod<'_> {
     pub(super) fn add_probes(&self, yaml: &Yaml, container: &mut Container) {
         for (field, kind) in PROBES {
             for (handler, options) in yaml[field].entries() {
-                let port = container_port(&options["port"], yaml).filter(|_| options["host"].is_null());
+                // With `host`, the probe may connect to something other than this pod.
+                if !options["host"].is_null() {
+                    continue;
+                }
+                let port = container_port(&options["port"], yaml);
                 let action = match (handler.as_str(), port) {
                     ("tcpSocket", Some(port)) => ProbeAction::Tcp { port },
                     ("httpGet", Some(port)) => ProbeAction::Http { port },
@@ -78,7 +82,10 @@ pub(super) fn with_limits(resources: &Yaml) -> Runtime {
 pub(super) fn resource_field(selector: &Yaml, container: &Yaml) -> Option<u64> {
     let is_own =
         selector["containerName"].as_str().is_none_or(|name| container["name"].as_str() == Some(name));
-    let (group, name) = selector["resource"].as_str().filter(|_| is_own)?.split_once('.')?;
+    if !is_own {
+        return None;
+    }
+    let (group, name) = selector["resource"].as_str()?.split_once('.')?;
     let divisor = selector["divisor"].as_str().and_then(milli_units).filter(|divisor| *divisor > 0);
     Some(milli_units(container["resources"][group][name].as_str()?)?.div_ceil(divisor.unwrap_or(1000)))
 }

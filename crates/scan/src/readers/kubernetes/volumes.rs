@@ -65,24 +65,26 @@ impl<'a> Volumes<'a> {
                 _ => true,
             };
             container.files.mount(&path, root, span);
-            let entries = volume.files.entries_below(&sub_path);
-            for (name, entry) in entries.take_while(|_| self.pod.manifests.budget.add_items(1)) {
+            for (name, entry) in volume.files.entries_below(&sub_path) {
+                if !self.pod.manifests.budget.add_items(1) {
+                    break;
+                }
                 container.files.insert(&path.join(name), entry.value.clone(), span);
             }
+            let mut source = Vec::new();
+            if let Some(backing) = volume.backing {
+                source.push(backing.clone());
+                source.extend(mount["subPath"].text().cloned());
+            }
+            // `subPathExpr` can give each pod a directory of its own.
+            let is_shared = volume.is_shared && has_replicas && mount["subPathExpr"].is_null();
             container.runtime.mounts.push(Mount {
                 path,
                 storage: volume.storage,
-                source: volume
-                    .backing
-                    .into_iter()
-                    .flat_map(|name| [Some(name), mount["subPath"].text()])
-                    .flatten()
-                    .cloned()
-                    .collect(),
+                source,
                 is_read_only: volume.is_read_only || mount["readOnly"].is_true(),
                 is_single_file,
-                shared_with: (volume.is_shared && has_replicas && mount["subPathExpr"].is_null())
-                    .then_some(span),
+                shared_with: is_shared.then_some(span),
                 span,
             });
         }
@@ -100,6 +102,7 @@ impl<'a> Volumes<'a> {
             let Some(volume) = volume.filter(|volume| !volume.is_read_only) else { continue };
             for (name, entry) in end.files.entries_below(path) {
                 let file = path.join(name);
+                // A file below a nested mount belongs to that mount's volume.
                 if file.ancestors().find(|dir| mounts.contains_key(*dir)) == Some(path) {
                     volume.files.mount(&sub_path.join(name), entry.value.clone(), entry.span);
                 }
@@ -182,6 +185,7 @@ impl<'a> Volume<'a> {
         match resource {
             _ if !paths.is_empty() || pod.manifests.budget.is_exceeded() => {}
             Some(resource) => paths.extend(resource.data.keys().map(|key| (key.as_str(), key.as_str()))),
+            // Its keys are not known, so the whole directory becomes unknown.
             None => paths.push(("", "")),
         }
         pod.manifests.budget.add_items(paths.len());

@@ -124,11 +124,12 @@ fn environment(unit: &Unit, unit_path: &Path, loader: &mut Loader<'_>) -> Enviro
         let (path, kind) = (Path::new(file.value.trim_start_matches('-')), FileKind::Confidential);
         let path = find_in_repository(path, kind, unit_path, loader).unwrap_or_else(|| path.to_owned());
         // This one is memcached's configuration file, so findings should point into it.
-        let config = path
-            .ends_with("sysconfig/memcached")
-            .then(|| loader.load(&path, FileKind::ServerConfig, file.span));
-        let Some(loaded) = config.and_then(Result::ok).or_else(|| loader.load(&path, kind, file.span).ok())
-        else {
+        let config = if path.ends_with("sysconfig/memcached") {
+            loader.load(&path, FileKind::ServerConfig, file.span).ok()
+        } else {
+            None
+        };
+        let Some(loaded) = config.or_else(|| loader.load(&path, kind, file.span).ok()) else {
             env.unread_source = Some(file.span);
             continue;
         };
@@ -148,8 +149,9 @@ fn prepare(process: &mut Process, command: &MappedText, unit_path: &Path, loader
 /// Puts the repository's copy of a command's script or configuration file at the path that the command uses.
 fn mount_arguments(process: &mut Process, unit_path: &Path, loader: &Loader<'_>) {
     let is_server = process.args.first().is_some_and(|program| server_binary(program).is_some());
-    let kind = if is_server { FileKind::ServerConfig } else { FileKind::Script };
-    for arg in process.args.iter().take(2).skip(usize::from(is_server)).filter(|arg| !arg.starts_with('-')) {
+    // A server's file is its first argument. A script is the program itself, or the first argument of a shell.
+    let (kind, first) = if is_server { (FileKind::ServerConfig, 1) } else { (FileKind::Script, 0) };
+    for arg in process.args.iter().take(2).skip(first).filter(|arg| !arg.starts_with('-')) {
         let path = process.working_dir.join(arg.as_str());
         if process.files.entries_below(&path).next().is_none()
             && let Some(found) = find_in_repository(&path, kind, unit_path, loader)

@@ -96,5 +96,8 @@ impl Unit {
 fn parse_limit(text: &str) -> Option<u64> {
     // systemd ignores a line with `512m` or `512MB`.
     let is_valid = text.ends_with(|c: char| c.is_ascii_digit() || "KMGT".contains(c));
-    text.rsplit(':').next().filter(|_| is_valid).and_then(parse_binary_size)
+    if !is_valid {
+        return None;
+    }
+    parse_binary_size(text.rsplit(':').next()?)
 }

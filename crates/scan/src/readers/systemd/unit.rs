@@ -31,6 +31,7 @@ impl Unit {
     pub(super) fn add_file(&mut self, text: &MappedText) {
         let text = mark_placeholders(text, &['$', '%']);
         let (mut is_in_service, mut pending) = (false, MappedText::default());
+        // The empty line at the end completes a last line that ends with a backslash.
         for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).chain([""]) {
             let continued = line.strip_suffix('\\');
             pending.push(&text.slice_ref(continued.unwrap_or(line)));
@@ -41,7 +42,7 @@ impl Unit {
             let line = std::mem::take(&mut pending);
             if line.starts_with('[') {
                 is_in_service = line.as_str() == "[Service]";
-            } else if let Some((key, value)) = line.split_once('=').filter(|_| is_in_service) {
+            } else if is_in_service && let Some((key, value)) = line.split_once('=') {
                 let value = self.expand_specifiers(&line.slice_ref(value.trim()));
                 self.assignments.push(Assignment { key: key.trim().to_owned(), value, span: line.span() });
             }
@@ -92,6 +93,7 @@ pub(super) fn command_args(line: &MappedText, env: &mut Environment) -> Option<V
     let command = line.trim_start_matches(['@', '-', ':', '+', '!']);
     let flags = &line[..line.len() - command.len()];
     let mut words = shell::split_words(&line.slice_ref(command))?;
+    // With `@`, the second word is `argv[0]` and not an argument. With `:`, variables are not expanded.
     if flags.contains('@') && words.len() > 1 {
         words.remove(1);
     }
@@ -103,7 +105,11 @@ pub(super) fn command_args(line: &MappedText, env: &mut Environment) -> Option<V
         let value =
             env.read(name).or_else(|| is_set_by_systemd(name).then(|| MappedText::unknown(name, span)));
         bytes += value.as_ref().map_or(0, |value| value.len());
-        match value.filter(|_| bytes <= MAX_COMMAND_BYTES) {
+        // The whole command is rejected below, so there is no need to keep any more values.
+        if bytes > MAX_COMMAND_BYTES {
+            return MappedText::derived("", span);
+        }
+        match value {
             Some(value) if value.known().is_some() => value,
             Some(value) => value.located_at(span),
             None => MappedText::derived("", span),
@@ -138,8 +144,13 @@ fn substitute(
     while let Some(start) = text[position..].find(marker).map(|offset| position + offset) {
         let (literal, rest) = (text.slice(start..start + 1), &text[start + 1..]);
         let span = |length| text.slice(start..start + 1 + length).span();
-        let found = literal.known().and_then(|_| expand(rest, &span));
-        let (length, value) = found.unwrap_or((usize::from(rest.starts_with(marker)), literal));
+        // The `$` of a placeholder for an unknown value is not a marker.
+        let found = if literal.known().is_some() { expand(rest, &span) } else { None };
+        let (length, value) = match found {
+            Some(found) => found,
+            None if rest.starts_with(marker) => (1, literal),
+            None => (0, literal),
+        };
         expanded.push(&text.slice(position..start));
         expanded.push(&value);
         position = start + 1 + length;

@@ -179,10 +179,11 @@ impl<'a> PodSet<'a> {
             FileEntry::File(self.config.clone()),
             name.span(),
         );
-        self.container.runtime.settings_field = TEMPLATES[self.operator]
-            .get("settings-field")
-            .filter(|_| !self.binary.ends_with("sentinel"))
-            .map(String::as_str);
+        self.container.runtime.settings_field = if self.binary.ends_with("sentinel") {
+            None
+        } else {
+            TEMPLATES[self.operator].get("settings-field").map(String::as_str)
+        };
         self.container.runtime.operator_users_note =
             TEMPLATES[self.operator].get("users-note").map(String::as_str);
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));

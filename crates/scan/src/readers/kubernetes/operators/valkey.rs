@@ -90,9 +90,14 @@ fn user_line(user: &Yaml) -> Option<MappedText> {
         (false, true) => add(" ", &MappedText::derived("nopass", user["nopass"].span)),
         (false, false) => {
             let keys = user["passwordSecret"]["keys"].items();
-            let keys = keys.iter().map(Yaml::as_str).chain(keys.is_empty().then_some(None));
-            keys.filter_map(|key| secret_reference(&user["name"], key))
-                .for_each(|password| add(" >", &password));
+            if keys.is_empty()
+                && let Some(password) = secret_reference(&user["name"], None)
+            {
+                add(" >", &password);
+            }
+            for password in keys.iter().filter_map(|key| secret_reference(&user["name"], key.as_str())) {
+                add(" >", &password);
+            }
         }
     }
     for (group, list, prefix) in ACL_LISTS {
