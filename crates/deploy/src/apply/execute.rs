@@ -90,6 +90,7 @@ impl<'a> Fleet<'a> {
             Operation::Start => on_host().and_then(|(node, host)| self.start(node, host, None)),
             Operation::Restart(reasons) => {
                 let (node, host) = on_host()?;
+                // Check first, so that the server keeps running if the new files are refused.
                 node.check_start(host, self.seed(node).as_deref())?;
                 node.renew_at_next_start(host)?;
                 self.start(node, host, replaced_unit(reasons))
@@ -190,6 +191,8 @@ impl<'a> Fleet<'a> {
                 .try_for_each(|command| Ok(client.command(&command.args.join(" ")).map(drop)?));
         }
         let commands = commands.map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
+        // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files
+        // again.
         node.renew_at_next_start(host)?;
         self.send_and_save(&group, name, commands)
     }
@@ -235,6 +238,8 @@ impl<'a> Fleet<'a> {
         let server = self.observed(&node.node.group_dir(), &node.node.id().0)?;
         let (on_host, group) = (server.on_host.as_ref()?, self.group(&server.group)?);
         let primary_of = |group: &Group| self.replication_address(group, &group.primary()?.name).ok();
+
+        // A takeover: the server must keep its role, and find the data files that it has now.
         if on_host.foreign_unit.is_some() {
             if let AnyNode::Sentinel(..) = node.node {
                 return String::from_utf8(node.read(server.field("config_file")?)?).ok();
@@ -243,12 +248,18 @@ impl<'a> Fleet<'a> {
                 value if *name == "save" && !value.is_empty() => Some(format!("save {value}\n")),
                 value => Some(write_directive(name, &[value]).ok()? + "\n"),
             };
-            let role = server
-                .upstream()
-                .filter(|_| !group.is_cluster())
-                .map(|(host, port)| format!("replicaof {host} {port}\n"));
-            return Some(DATA_SETTINGS.iter().filter_map(line).chain(role).collect());
+            let mut text: String = DATA_SETTINGS.iter().filter_map(line).collect();
+            // A cluster node has its role in `nodes.conf`, and refuses to start with `replicaof`.
+            if !group.is_cluster()
+                && let Some((host, port)) = server.upstream()
+            {
+                let role = format!("replicaof {host} {port}\n");
+                text.push_str(&role);
+            }
+            return Some(text);
         }
+
+        // The rendered files name the initial primary. A new node must start with the current one.
         match node.node {
             _ if !on_host.is_new => None,
             AnyNode::Sentinel(set, _) => {
@@ -276,7 +287,9 @@ impl<'a> Fleet<'a> {
         if replaces.is_some() && matches!(node.node, AnyNode::Server(..)) {
             self.send_and_save(&group, name, Vec::new())?;
         }
-        if let Some(seed) = self.seed(node).filter(|_| own_file != node.layout.working_file().as_deref()) {
+        // A server that already runs on our working file has more in it than a seed would.
+        let runs_on_working_file = own_file == node.layout.working_file().as_deref();
+        if !runs_on_working_file && let Some(seed) = self.seed(node) {
             node.seed(host, &seed)?;
         }
         Ok(host.start(&node.layout.unit, replaces)?)
@@ -291,9 +304,10 @@ impl<'a> Fleet<'a> {
             return Ok(false);
         };
         let has_risk = |risk| step.risks.iter().any(|warning| warning.risk == risk);
-        let Some(host) = node.host.as_deref().filter(|_| !has_risk(Risk::Irreversible)) else {
+        if has_risk(Risk::Irreversible) {
             return Ok(false);
-        };
+        }
+        let Some(host) = node.host.as_deref() else { return Ok(false) };
         match replaced_unit(reasons) {
             // `start.sh` renames data files, and the old unit would not rename them back.
             Some(_) if has_risk(Risk::DataLoss) => Ok(false),
@@ -362,6 +376,7 @@ impl<'a> Fleet<'a> {
             .iter()
             .filter_map(|member| member.cluster.as_ref())
             .flat_map(|cluster| cluster.view.values());
+        // Adding the position gives each of the nodes that join in one step a different epoch.
         let epoch = views.map(|peer| peer.epoch).max().unwrap_or_default() + position as u64 + 1;
         // Equal epochs take seconds to resolve. A node that has one refuses this, and keeps it.
         let _ = self.client(&group.name, name)?.command(&["CLUSTER", "SET-CONFIG-EPOCH", &epoch.to_string()]);

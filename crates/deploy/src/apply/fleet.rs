@@ -123,9 +123,10 @@ impl<'a> Fleet<'a> {
                 Ok(opened) => Some(opened.into()),
                 Err(HostError::Locked(holder)) => return Err(Error::Locked(holder)),
                 Err(error) => {
-                    problems.extend(
-                        is_required.then(|| HostProblem { host: name.clone(), text: error.to_string() }),
-                    );
+                    // No step needs a host without selected nodes, so that may be down.
+                    if is_required {
+                        problems.push(HostProblem { host: name.clone(), text: error.to_string() });
+                    }
                     None
                 }
             };

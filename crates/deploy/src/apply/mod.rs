@@ -90,13 +90,20 @@ pub struct Run<'r, 'a> {
     pub attempted: Vec<Step>,
     /// The groups and kinds of the steps that the operator has seen. `None` before the first plan.
     approved: Option<BTreeSet<(String, &'static str)>>,
-    /// The time spent on the current wait: in general, and for data.
-    waited: [Duration; 2],
+    waited: Waited,
+}
+
+/// The time spent on the current wait. The two parts have separate limits, so a long sync does not use up `--wait`.
+#[derive(Default)]
+struct Waited {
+    general: Duration,
+    /// While servers copy, load or save their data.
+    for_data: Duration,
 }
 
 impl<'r, 'a> Run<'r, 'a> {
     pub fn new(fleet: &'r mut Fleet<'a>, options: &'r Options, console: &'r mut dyn Console) -> Self {
-        Run { fleet, options, console, attempted: Vec::new(), approved: None, waited: [Duration::ZERO; 2] }
+        Run { fleet, options, console, attempted: Vec::new(), approved: None, waited: Waited::default() }
     }
 
     /// Takes steps until there are none left, and the selected groups are healthy.
@@ -112,11 +119,13 @@ impl<'r, 'a> Run<'r, 'a> {
                         self.pause(&group, reason)?;
                         fresh = Some(group);
                     }
+                    // Only one group is up to date. Success needs a look at all of them.
                     (Some(_), None) => self.fleet.observe(None)?,
                 }
                 continue;
             };
             if fresh.as_ref().is_some_and(|group| *group != step.group) {
+                // The step is based on an old observation of its group. Plan again before acting on it.
                 self.fleet.observe(Some(&step.group))?;
             } else if matches!(step.operation, Operation::Manual(_)) {
                 return Err(Error::Blocked(steps));
@@ -128,6 +137,7 @@ impl<'r, 'a> Run<'r, 'a> {
             } else if let Err(reason) = self.check(step, &step.requires) {
                 self.pause(&step.group, reason)?;
             } else if !self.is_allowed(step) {
+                // A new plan can have risks that the approved one did not.
                 return Err(Error::NotAllowed(steps));
             } else {
                 self.take(step)?;
@@ -169,12 +179,17 @@ impl<'r, 'a> Run<'r, 'a> {
     /// Waits a moment and observes the group again, unless the time is up.
     fn pause(&mut self, group: &str, reason: Unmet) -> Result<(), Error> {
         let (start, is_for_data) = (Instant::now(), reason.problem.depends_on_data_size());
-        let limit = self.options.wait * if is_for_data { DATA_WAIT_FACTOR } else { 1 };
-        if self.waited[usize::from(is_for_data)] > limit {
+        let is_overdue = if is_for_data {
+            self.waited.for_data > self.options.wait * DATA_WAIT_FACTOR
+        } else {
+            self.waited.general > self.options.wait
+        };
+        if is_overdue {
             return Err(Error::TimedOut { group: group.to_owned(), reason });
         }
-        let elapsed = self.waited.iter().sum();
+        let elapsed = self.waited.general + self.waited.for_data;
         self.console.waiting(group, &reason, elapsed);
+        // This sends commands, so it must wait until the operator has approved a plan.
         if let (Problem::Disagrees(node), Some(_)) = (&reason.problem, &self.approved) {
             // It only saves time.
             let _ = self.fleet.hasten_gossip(group, node);
@@ -182,7 +197,11 @@ impl<'r, 'a> Run<'r, 'a> {
         // Every observation costs the servers a connection and a few commands.
         std::thread::sleep((elapsed / 10).clamp(POLL_INTERVAL, 5 * POLL_INTERVAL));
         self.fleet.observe(Some(group))?;
-        self.waited[usize::from(is_for_data)] += start.elapsed();
+        if is_for_data {
+            self.waited.for_data += start.elapsed();
+        } else {
+            self.waited.general += start.elapsed();
+        }
         Ok(())
     }
 
@@ -193,6 +212,7 @@ impl<'r, 'a> Run<'r, 'a> {
                 && (other.operation == step.operation || is_restart(other) && is_restart(step))
         };
         let attempts = self.attempted.iter().filter(is_same).count();
+        // Clients notice every restart and switchover, so these are never repeated.
         let max_attempts = if is_restart(step) || matches!(step.operation, Operation::SwitchOver { .. }) {
             1
         } else {
@@ -204,12 +224,16 @@ impl<'r, 'a> Run<'r, 'a> {
                 "it was already done, but had no lasting effect: compare with `cachewright drift`".to_owned(),
             ));
         }
+
         self.fleet.claim(&step.group)?;
         self.attempted.push(step.clone());
         self.console.started(step);
         let start = Instant::now();
-        self.waited = [Duration::ZERO; 2];
+        self.waited = Waited::default();
         let result = self.fleet.execute(step);
+
+        // Even a step that failed may have changed a host. A switchover also rewrites the working file of the
+        // old primary, which is not among the nodes of the step.
         let has_peer = matches!(step.operation, Operation::SwitchOver { .. } | Operation::Announce);
         self.fleet.forget_inspections(|server| {
             server.group == step.group && (has_peer || step.nodes.contains(&server.name))
@@ -217,17 +241,19 @@ impl<'r, 'a> Run<'r, 'a> {
         if step.operation == Operation::Remove {
             self.fleet.old_units.clear();
         }
+
         if let Err(error) = result {
             if attempts + 1 == max_attempts {
                 return Err(failed(self.fleet.redact(&error.to_string())));
             }
+            // The next plan has the step again if it is still needed.
             std::thread::sleep(RETRY_DELAY);
             return self.fleet.observe(Some(&step.group));
         }
         self.fleet.observe(Some(&step.group))?;
         self.await_result(step)?;
         self.console.finished(step, start.elapsed());
-        self.waited = [Duration::ZERO; 2];
+        self.waited = Waited::default();
         Ok(())
     }
 
@@ -256,7 +282,7 @@ impl<'r, 'a> Run<'r, 'a> {
         }
         while let Err(reason) = self.check(step, &[Condition::Responds]) {
             // The unit of a server that was not taken over is not ours, so it seems stopped until it answers.
-            if reason.problem == Problem::Stopped && self.waited[0] > 5 * RETRY_DELAY
+            if reason.problem == Problem::Stopped && self.waited.general > 5 * RETRY_DELAY
                 || self.pause(&step.group, reason).is_err()
             {
                 return false;

@@ -120,12 +120,15 @@ impl<'m> DeclaredNode<'m> {
         let paths: Vec<&str> = files.iter().map(|file| &file.path).chain(&own).map(String::as_str).collect();
         let mut found = host.read(self.service(), &paths)?;
         let (secrets_file, working_file) = (found.pop().flatten(), found.pop().flatten());
+
         let entries = match &self.layout.data_dir {
             Some(dir) if working_file.is_none() || unit.state == UnitState::Stopped => {
                 host.run(self.service(), &["ls", dir]).unwrap_or_default()
             }
             _ => String::new(),
         };
+        // Neither is a sign of an earlier start: `install` writes the secrets, and a new file system has
+        // `lost+found`.
         let mut entries =
             entries.lines().filter(|name| ![SECRETS_FILE, "lost+found"].contains(name)).peekable();
         let is_new = self.layout.data_dir.is_some() && working_file.is_none() && entries.peek().is_none();
@@ -138,6 +141,7 @@ impl<'m> DeclaredNode<'m> {
         let has_saved_data = unit.state == UnitState::Stopped
             && matches!(self.node, AnyNode::Server(..))
             && (has_moved || entries.any(|name| !name.contains(".conf") && !name.starts_with("users.acl")));
+
         let working = ConfDoc::parse(working_file.unwrap_or_default());
         let role = working
             .directives()
@@ -149,9 +153,13 @@ impl<'m> DeclaredNode<'m> {
                 working.directives().any(|(_, line)| line.args.iter().any(|arg| arg.value == value.0))
             })
         };
-        // A sentinel does not report the passwords that it logs in with.
-        let conf =
-            self.files.get(self.layout.conf_file).filter(|_| matches!(self.node, AnyNode::Sentinel(..)));
+        // A sentinel does not report the passwords that it logs in with, so look for them in its working file.
+        let has_old_secrets = matches!(self.node, AnyNode::Sentinel(..))
+            && self
+                .files
+                .get(self.layout.conf_file)
+                .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference)));
+
         Ok(OnHost {
             unit: unit.state,
             needs_install: files.iter().zip(&found).any(|(file, found)| found.as_ref() != Some(&file.bytes))
@@ -169,8 +177,7 @@ impl<'m> DeclaredNode<'m> {
             has_old_stamp: unit.stamp.as_ref() != Some(&self.stamp),
             open_files_limit: unit.open_files_limit,
             binary: self.binary.clone().and_then(Result::ok),
-            has_old_secrets: conf
-                .is_some_and(|conf| !conf.secrets.iter().all(|slot| has_value(&slot.reference))),
+            has_old_secrets,
             ..OnHost::default()
         })
     }
@@ -224,6 +231,7 @@ impl<'m> DeclaredNode<'m> {
         let checked = host
             .write_private(self.service(), &self.files_in(&dir).chain(extra).collect::<Vec<_>>())
             .and_then(|()| host.run(self.service(), &["env", &secrets, &adopt, "sh", &script, "--check"]));
+        // Also after a failed check, because the directory holds secrets.
         host.run(self.service(), &["rm", "-rf", &dir])?;
         checked.map(drop).map_err(|error| match error {
             HostError::Failed(text) => {
@@ -250,6 +258,7 @@ impl<'m> DeclaredNode<'m> {
             .collect::<Vec<_>>();
         let changed = files.iter().zip(&found).filter(|(file, found)| found.as_ref() != Some(&file.bytes));
         let changed: Vec<HostFile> = changed.map(|(file, _)| file.clone()).collect();
+        // If nothing has changed, keep the backup: it would be replaced with the current files.
         if !changed.is_empty() {
             host.install(self.service(), &[backup, changed].concat())?;
         }

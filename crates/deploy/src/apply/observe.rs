@@ -61,6 +61,7 @@ impl Probe<'_> {
                 continue;
             }
             let mut state = self.query(node, &options);
+            // That a host forbids forwarding only shows after the first attempt.
             if state.is_err() && options.tunnel.is_some() && tunnel()?.is_none() {
                 options.tunnel = None;
                 state = self.query(node, &options);
@@ -68,6 +69,7 @@ impl Probe<'_> {
             match state {
                 Ok(state) => return Ok((state, Some(options))),
                 Err(error) if matches!(error.kind(), ErrorKind::WrongPassword | ErrorKind::Forbidden) => {
+                    // A refused login says more than a closed port, because it shows that the server runs.
                     first_error = first_error
                         .filter(|first: &cachewright_live::Error| first.kind() != ErrorKind::Unreachable)
                         .or(Some(error));
@@ -104,6 +106,8 @@ impl Probe<'_> {
         previous: Option<&Observed<'_>>,
     ) -> Result<(Reading, Option<OnHost>), HostError> {
         let host = node.host.as_deref();
+        // An address from `--via` is meant for this machine, so it is not reached through the host.
+        let tunnel_host = if is_direct { None } else { host };
         let read = |on_host: Option<&OnHost>| {
             // The stamp covers `napi-ids`.
             let runs_as_declared =
@@ -111,9 +115,7 @@ impl Probe<'_> {
             let without_napi_ids = self.without_napi_ids
                 || runs_as_declared && node.node.node().overrides.get("napi-ids").is_none();
             match ways {
-                Ok(ways) => {
-                    Probe { without_napi_ids, ..self }.read(&node.node, ways, host.filter(|_| !is_direct))
-                }
+                Ok(ways) => Probe { without_napi_ids, ..self }.read(&node.node, ways, tunnel_host),
                 Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
             }
         };
@@ -142,6 +144,7 @@ impl Probe<'_> {
             && on_host.unit == UnitState::Stopped
         {
             on_host.foreign_unit = host.unit_of(pid)?;
+            // The process may be our own, if the unit has started since the inspection.
             if host.unit(&node.layout.unit)?.state != UnitState::Stopped {
                 on_host.unit = UnitState::Changing;
             }
@@ -175,6 +178,8 @@ impl<'a> Fleet<'a> {
             AnyNode::Server(deployment, _) => deployment.admin().map(|admin| admin.name.value.clone()),
             _ => None,
         };
+
+        // The likely logins first, then every known password with every user that may be an admin, then none.
         let preferred: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
         let passwords = preferred
             .iter()
@@ -191,6 +196,7 @@ impl<'a> Fleet<'a> {
                 logins.push(login);
             }
         }
+
         let plain = Address { port: node.node.node().port, ..base.address.clone() };
         // The TLS port may be new.
         let plain = (plain.port != node.node.client_port()).then(|| ConnectOptions {
@@ -205,6 +211,7 @@ impl<'a> Fleet<'a> {
     }
 
     fn probe(&self) -> Probe<'a> {
+        // A closed port is a normal state here, and `Run` observes again anyway.
         let timeouts = Timeouts { retries: 0, ..self.access.timeouts };
         Probe { model: self.model, timeouts, without_napi_ids: self.access.without_napi_ids }
     }
@@ -288,17 +295,19 @@ impl<'a> Fleet<'a> {
                 .map(|node| (node.host, node.port));
             let in_cluster = server.server().is_some_and(|state| state.cluster_nodes.is_some());
             let is_replicated = matches!(server.node, Some(AnyNode::Server(deployment, _)) if !matches!(deployment.topology, Topology::Standalone));
-            let upstream = server.upstream().filter(|_| is_replicated && !in_cluster);
+            let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
             trusted.extend(peers.chain(upstream).map(|address| (server.group.clone(), address)));
             reported.extend(server.follower_addresses());
         }
+
+        // A host that has left the spec may still run our units.
         for (host, port) in trusted.iter().map(|(_, address)| address).chain(&reported) {
             let is_open = self.hosts.contains_key(host)
                 || self.addresses.values().any(|addresses| addresses.contains(host));
-            if let Some(connect) = self
-                .connector
-                .filter(|_| !is_open && !self.observed.iter().any(|server| server.is_at(host, *port)))
-            {
+            if is_open || self.observed.iter().any(|server| server.is_at(host, *port)) {
+                continue;
+            }
+            if let Some(connect) = self.connector {
                 self.hosts.insert(host.clone(), connect(host, host, false).ok().map(Arc::from));
             }
         }
@@ -307,6 +316,7 @@ impl<'a> Fleet<'a> {
             let address = leftover.address.clone();
             self.observe_leftover(leftover, is_due).map_err(|error| Error::unreachable(&address, &error))?;
         }
+
         for (group, (host, port)) in trusted {
             if !self.observed.iter().any(|server| server.group == group && server.is_at(&host, port)) {
                 let server = undeclared(group, format!("{host}:{port}"), vec![host], vec![port]);
@@ -367,22 +377,30 @@ impl<'a> Fleet<'a> {
         if state != UnitState::Stopped && AnyNode::all(self.model).any(|node| has_port(&node)) {
             return Ok(());
         }
-        for node in self.nodes.iter().filter(is_here).filter(|_| state != UnitState::Stopped) {
-            let shares_dir =
-                node.layout.data_dir.as_ref().is_some_and(|dir| text.contains(&format!(" {dir}/")));
-            let own = self
-                .observed
-                .iter_mut()
-                .find(|server| server.node.is_some_and(|own| own.name() == node.node.name()));
-            if let Some(on_host) = own.and_then(|server| server.on_host.as_mut()).filter(|_| shares_dir) {
-                on_host.shares_data_dir_with = Some(unit.clone());
+        // Two running servers in one data directory would overwrite each other's files.
+        if state != UnitState::Stopped {
+            for node in self.nodes.iter().filter(is_here) {
+                let shares_dir =
+                    node.layout.data_dir.as_ref().is_some_and(|dir| text.contains(&format!(" {dir}/")));
+                if !shares_dir {
+                    continue;
+                }
+                let own = self
+                    .observed
+                    .iter_mut()
+                    .find(|server| server.node.is_some_and(|own| own.name() == node.node.name()));
+                if let Some(on_host) = own.and_then(|server| server.on_host.as_mut()) {
+                    on_host.shares_data_dir_with = Some(unit.clone());
+                }
             }
         }
+
         let is_declared_group = self.nodes.iter().any(|node| node.node.group_dir() == group);
         let is_selected = self.is_group_selected(&group);
         if !is_due(&group) || !(is_declared_group || is_selected) {
             return Ok(());
         }
+        // Members need unique names, and its old one may now belong to a node at another address.
         let name = if self.observed(&group, &node).is_some() {
             format!("{address}:{}", ports.first().unwrap_or(&0))
         } else {

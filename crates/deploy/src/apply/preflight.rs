@@ -28,8 +28,12 @@ impl Fleet<'_> {
             .filter(needs_host)
             .flat_map(|step| step.nodes.iter().map(|node| (step.group.as_str(), node.as_str())))
             .collect();
-        let mut problems: BTreeSet<HostProblem> =
-            self.secret_problems.iter().filter(|_| !names.is_empty()).cloned().collect();
+        // A plan that installs and starts nothing is not held up by a missing secret.
+        if names.is_empty() {
+            return Ok(());
+        }
+
+        let mut problems: BTreeSet<HostProblem> = self.secret_problems.iter().cloned().collect();
         for (group, name) in names {
             let Some((node, host)) =
                 self.declared(group, name).and_then(|node| Some((node, node.host.as_deref()?)))
@@ -49,6 +53,7 @@ impl Fleet<'_> {
                     .iter()
                     .any(|change| matches!(&change.subject, Subject::Setting(name) if name == "appendonly"))
             });
+            // A trial start would only repeat a problem with the host or a missing secret.
             if found.is_empty() && !changes_aof && node.secret_references().len() == node.secrets.wanted.len()
             {
                 match node.check_start(host, self.seed(node).as_deref()) {

@@ -123,6 +123,8 @@ pub(super) fn resolve(nodes: &mut [DeclaredNode<'_>], local: &dyn SecretSource) 
         }
         nodes[index].secrets.wanted = wanted;
     }
+
+    // Clients and replicas use one password for all servers of a group, whichever is the primary.
     for (index, node) in nodes.iter().enumerate() {
         for (reference, value) in &node.secrets.wanted {
             let differs = |other: &&DeclaredNode<'_>| {
@@ -158,13 +160,17 @@ fn value(
             ))
         }
         (_, Some(provided)) => Ok(provided),
-        (SecretRef::File(path), None) => local
-            .filter(|_| node.host.is_none())
-            .ok_or_else(|| format!("{} cannot read the secret {path}, or it is empty", node.service().user)),
+        (SecretRef::File(path), None) => match local {
+            // The server reads the file on its host, so a local file only counts if we cannot look there.
+            Some(value) if node.host.is_none() => Ok(value),
+            _ => Err(format!("{} cannot read the secret {path}, or it is empty", node.service().user)),
+        },
         (SecretRef::Env(name), None) if own.is_file_provided => {
             Err(format!("the secrets file in the unit's drop-in has no {name}"))
         }
         (SecretRef::Env(name), None) => {
+            // A new node has nothing installed, and gets the value of another: from its own group if
+            // possible.
             let mut others: Vec<&DeclaredNode<'_>> = all.iter().collect();
             others.sort_by_key(|other| {
                 (other.node.name() != node.node.name(), other.node.group_dir() != node.node.group_dir())

@@ -111,12 +111,14 @@ impl Fleet<'_> {
             }),
             databases: [0].into_iter().chain(databases).map(|number| number.to_string()).collect(),
         };
+
         migration.copy_functions()?;
         for chunk in matching(&is_pending).chunks(MAX_OPEN_SLOTS) {
             let counts: Vec<u64> = decode(
                 migration.source[0]
                     .pipeline(chunk.iter().map(|slot| ["CLUSTER", "COUNTKEYSINSLOT", slot]))?,
             )?;
+            // Open only as many slots as one round trip can empty, so that each is open for a short time.
             let largest = counts.into_iter().max().filter(|count| *count > 0);
             let size = largest
                 .and_then(|largest| usize::try_from(migration.max_keys / largest).ok())
@@ -142,6 +144,7 @@ impl Migration {
     }
 
     fn move_batch(&mut self, slots: &[String]) -> Result<(), ClientError> {
+        // The target first: once the source is migrating, it redirects clients there with `ASK`.
         set_slots(&mut self.target, slots, &["IMPORTING", &self.source_id])?;
         set_slots(&mut self.source, slots, &["MIGRATING", &self.target_id])?;
         for database in self.databases.clone() {

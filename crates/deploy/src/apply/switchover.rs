@@ -77,6 +77,7 @@ impl Fleet<'_> {
         to: &str,
         is_temporary: bool,
     ) -> Result<(), StepError> {
+        // Mark the stand-in first, so that a later run hands the role back if this one is interrupted.
         if is_temporary {
             self.set_priority(group, to, group.stand_in_priority(from))?;
         }
@@ -98,6 +99,8 @@ impl Fleet<'_> {
             }
             return Ok(());
         }
+        // Connect before the roles change: an unreachable sentinel then stops the step while that is
+        // harmless.
         let mut sentinels = self.sentinels(group)?;
         uninterrupted(|| {
             match group.member(to).and_then(|to| to.listed_address.as_ref()) {
@@ -138,6 +141,8 @@ impl Fleet<'_> {
         let address = |(sentinel, name): &mut (RedisClient, &str)| {
             sentinel.query_strings(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])
         };
+        // The servers have already switched. `SENTINEL FAILOVER` makes the sentinels choose the same server,
+        // because of its priority, and announce it without waiting for a timeout.
         let before: Vec<Vec<String>> = sentinels.iter_mut().map(address).collect::<Result<_, _>>()?;
         let mut results =
             sentinels.iter_mut().map(|(sentinel, name)| sentinel.command(&["SENTINEL", "FAILOVER", name]));

@@ -109,7 +109,9 @@ fn acl_list(
         let mut rules = account.rules;
         // A disabled user has no use for channels.
         let is_on = rules.first() == Some(&AclRule::On);
-        rules.splice(1..1, channels.filter(|_| is_on).cloned());
+        if is_on && let Some(channels) = channels {
+            rules.insert(1, channels.clone());
+        }
         write_acl_line(&name, &rules).ok()
     });
     Sensitive(lines.collect())

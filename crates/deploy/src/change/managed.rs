@@ -123,11 +123,11 @@ impl<'d> Cache<'d> {
             // On Redis Cloud it always has a password.
             let is_open =
                 deployment.passwords().next().is_none() && deployment.platform() == Platform::Elasticache;
-            let rules = [AclRule::On, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands];
-            return vec![(
-                "default".to_owned(),
-                rules.into_iter().chain(is_open.then_some(AclRule::NoPass)).collect(),
-            )];
+            let mut rules = vec![AclRule::On, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands];
+            if is_open {
+                rules.push(AclRule::NoPass);
+            }
+            return vec![("default".to_owned(), rules)];
         }
         let users = deployment.users.iter().filter(|user| deployment.can_log_in(user));
         users

@@ -123,10 +123,10 @@ struct MemcachedComparison<'s> {
 impl MemcachedComparison<'_> {
     fn difference(&self, row: &ExpectedStat, rows: &BTreeMap<String, String>) -> Option<Change> {
         let subject = Subject::Setting(row.option.name.to_owned());
-        let span = row.declared.as_ref().and_then(|_| {
-            let setting = self.node.overrides.get(row.option.name)?;
-            setting.origin.span()
-        });
+        let span = match self.node.overrides.get(row.option.name) {
+            Some(setting) if row.declared.is_some() => setting.origin.span(),
+            _ => None,
+        };
         let wanted = match (&row.declared, row.facts.default) {
             (Some(declared), _) => declared.clone(),
             (None, default) => default.unwrap_or_default().to_owned(),

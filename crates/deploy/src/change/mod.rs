@@ -1,5 +1,5 @@
-//! Compares a checked model with the states of running servers (drift), or with another model (diff). Nothing here queries
-//! servers or prints.
+//! Compares a checked model with the states of servers: real ones for `drift` and `apply`, predicted ones for `diff`.
+//! Nothing here queries servers or prints.
 
 pub(crate) mod certificate;
 pub(crate) mod expected;
@@ -91,6 +91,7 @@ pub fn compare<'m>(
     }
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
+            // A server that lets anyone in is the most urgent difference, so it comes first.
             differences.sort_by(|a, b| {
                 (!a.allows_anonymous_access, &a.subject).cmp(&(!b.allows_anonymous_access, &b.subject))
             });

@@ -33,7 +33,7 @@ pub(crate) fn sort(changes: &mut Vec<Change>, old_node: &AnyNode<'_>, node: &Any
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }
     }
-    if let Some(risk) = restart_data_loss(node, state).filter(|_| restarts) {
+    if restarts && let Some(risk) = restart_data_loss(node, state) {
         let to_value = |text: &str| ComparedValue::Text(text.to_owned());
         let change = Change::new(
             Subject::Data,

@@ -157,26 +157,31 @@ impl AclComparison {
         let same_passwords = wanted.hashes == actual.hashes;
         let permission_notes = describe_permission_differences(&wanted, &actual, skip_passwords);
         let name = subject.name().unwrap_or_default().to_owned();
-        let unreadable_password = declared
-            .missing_secret_reason
-            .as_ref()
-            .filter(|_| !skip_passwords)
-            .map(|reason| Change::unreadable(subject.clone(), reason.clone()).with_span(declared.span));
+        let unreadable_password = match &declared.missing_secret_reason {
+            Some(reason) if !skip_passwords => {
+                Some(Change::unreadable(subject.clone(), reason.clone()).with_span(declared.span))
+            }
+            _ => None,
+        };
         if !permission_notes.is_empty() {
             let mut notes = permission_notes;
             let passwords_differ =
                 !skip_passwords && declared.missing_secret_reason.is_none() && !same_passwords;
-            notes.extend(passwords_differ.then(|| "its passwords differ".to_owned()));
+            if passwords_differ {
+                notes.push("its passwords differ".to_owned());
+            }
             let allows_anonymous_access = name == DEFAULT_USER
                 && is_usable_without_password(&actual)
                 && !is_usable_without_password(&wanted);
-            notes.extend(allows_anonymous_access.then(|| ANONYMOUS_ACCESS_NOTE.to_owned()));
+            if allows_anonymous_access {
+                notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
+            }
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
                 passwords_differ && !actual.permissions.nopass && matches!(action, Action::Risky { .. });
             let missing =
-                add_separately.then(|| missing_passwords(&subject, declared, &wanted, &actual)).flatten();
+                if add_separately { missing_passwords(&subject, declared, &wanted, &actual) } else { None };
             let [wanted_rules, live_rules] =
                 [&declared.rules, live].map(|rules| ComparedValue::Text(display_rules(rules)));
             let difference = Change::new(subject, ChangeClass::Changed, wanted_rules, live_rules)
@@ -227,11 +232,17 @@ impl AclComparison {
         let has_extra_passwords =
             declared.missing_secret_reason.is_none() && !actual.hashes.is_subset(&wanted.hashes);
         let resets = has_extra_passwords || actual.permissions.nopass != wanted.permissions.nopass;
-        words.extend(resets.then_some("resetpass"));
+        if resets {
+            words.push("resetpass");
+        }
         // The state of a new user, as after `reset`.
         let channels = if self.channels_open { "allchannels" } else { "resetchannels" };
-        words.extend(is_at_least(6, 2).then_some([channels, "sanitize-payload"]).into_iter().flatten());
-        words.extend(is_at_least(7, 0).then_some("clearselectors"));
+        if is_at_least(6, 2) {
+            words.extend([channels, "sanitize-payload"]);
+        }
+        if is_at_least(7, 0) {
+            words.push("clearselectors");
+        }
         words.push("-@all");
         let resets = resets || declared.rules.contains(&AclRule::Reset);
         let command = with_rules(&words, declared);
@@ -396,11 +407,15 @@ fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secre
     }
     let mut all = vec![AclRule::AllKeys];
     // ACLs have channels since 6.2.
-    all.extend(has_channels.then_some(AclRule::AllChannels));
+    if has_channels {
+        all.push(AclRule::AllChannels);
+    }
     all.push(AclRule::AllCommands);
-    let nopass = reference.is_none().then_some(AclRule::NoPass);
-    let rules_without_passwords =
-        [AclRule::On].into_iter().chain(nopass).chain(all.iter().cloned()).collect();
+    let mut rules_without_passwords = vec![AclRule::On];
+    if reference.is_none() {
+        rules_without_passwords.push(AclRule::NoPass);
+    }
+    rules_without_passwords.extend_from_slice(&all);
     rules.extend(all);
     let span = requirepass.and_then(|setting| setting.value_span).unwrap_or(declared.span);
     let passwords = reference.into_iter().map(|reference| with_hash(&reference.into(), secrets)).collect();

@@ -57,10 +57,13 @@ fn vulnerability_warning(
     version: Version,
     states: &[&(AnyNode<'_>, NodeState)],
 ) -> Option<String> {
+    if states.is_empty() {
+        return None;
+    }
     let uses = |name: &str| {
         states.iter().copied().filter_map(server).any(|(_, unsilenced)| is_setting_enabled(unsilenced, name))
     };
-    let exposure = known_vulnerabilities(engine, version, uses).filter(|_| !states.is_empty())?;
+    let exposure = known_vulnerabilities(engine, version, uses)?;
     let ids: Vec<&str> =
         exposure.vulnerabilities.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
     Some(format!(

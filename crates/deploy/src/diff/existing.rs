@@ -193,11 +193,16 @@ impl ImportedServer<'_> {
         let wanted = canonical(name);
         let lines = self.server.lines().filter(|(_, line)| canonical(&line.name.to_string_lossy()) == wanted);
         let lines = lines.filter(|(_, line)| !name.contains(' ') || line.setting_name() == name);
-        let acl_file = self.server.acl_file.iter().filter(|_| name == "user");
-        let users = acl_file
-            .flat_map(|(id, file)| file.users().map(|(_, user)| Sources::span(*id, user.name.span.range())));
-        let users = users.map(|name| self.sources().line_span(name));
-        lines.map(|(source, line)| Sources::span(source, line.span().range())).chain(users).collect()
+        let mut spans: Vec<Span> =
+            lines.map(|(source, line)| Sources::span(source, line.span().range())).collect();
+        if name == "user"
+            && let Some((id, file)) = &self.server.acl_file
+        {
+            for (_, user) in file.users() {
+                spans.push(self.sources().line_span(Sources::span(*id, user.name.span.range())));
+            }
+        }
+        spans
     }
 
     fn words(&self, name: &str) -> Vec<&str> {

@@ -61,16 +61,17 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
         let needs_new_clients = new.is_some_and(|new| needs_more_from_old_tags(new, old_tags));
         return Some(if needs_new_clients { change.action(risky(None, risk.to_owned())) } else { change });
     };
-    Some(match (old.queue_key().filter(|_| !new.is_some_and(|new| keeps_queue(old, new))), new) {
-        (Some(queue), _) => {
+    let is_queue_kept = new.is_some_and(|new| keeps_queue(old, new));
+    Some(match (old.queue_key(), new) {
+        (Some(queue), _) if !is_queue_kept => {
             let risk = format!(
                 "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run \
                  `flush` with the old client until `HLEN {queue}`, sent as an admin, is 0"
             );
             change.action(risky(Some(Risk::DataLoss), risk))
         }
-        (None, None) => change,
-        (None, Some(new)) => match rollout_risk(old, new) {
+        (_, None) => change,
+        (_, Some(new)) => match rollout_risk(old, new) {
             Some(risk) => change.action(risky(None, risk.to_owned())),
             None if restarts_empty(old, new) => change.note(
                 "old and new processes cannot read each other's entries, so the database gets more loads",

@@ -161,8 +161,13 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     for (old_node, new_node) in platforms::groups(old.model, new.model) {
         let (changes, is_complete) = platforms::group_changes((old.model, &old_node), (new.model, &new_node));
         of_groups.extend(changes.into_iter().map(|change| (new_node.group_dir(), change)));
-        settled.extend(is_complete.then(|| new_node.group_dir()));
+        // A group that is replaced, or is on a managed service, has no nodes to compare one by one.
+        if is_complete {
+            settled.push(new_node.group_dir());
+        }
     }
+
+    // Predict what each old server reports, and compare that with the new spec as `drift` would.
     let pairs = nodes::NodePairs::new(old.model, new.model, &settled);
     let states = pairs
         .matched
@@ -176,10 +181,12 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(report).collect();
     monitor::compare(new.model, &states, &mut reports);
+
     let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
     let mut diff = Diff::default();
     for (((old_node, new_node), (_, state)), report) in pairs.matched.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
+        // The planner gets `reported`. A default that comes with the new version needs no step of its own.
         let comparable = changes
             .iter()
             .filter(|change| old_node.target() == new_node.target() || !upgrade::is_default_change(change));
@@ -219,6 +226,7 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
             diff.nodes.push(NodeDiff { node: *new_node, changes, reported });
         }
     }
+
     diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
     diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));

@@ -80,6 +80,10 @@ pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> O
 
 /// Another binary or account, which only a restart puts into effect.
 pub(super) fn service_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
+    // Another engine comes with another binary and account. The change of the version already covers that.
+    if old_node.target().engine != new_node.target().engine {
+        return None;
+    }
     let (old, new) = (old_node.service(), new_node.service());
     let (name, live, wanted) = [
         ("program", Some(&old.binary), Some(&new.binary)),
@@ -87,9 +91,7 @@ pub(super) fn service_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> 
         ("system group", old.group.as_ref(), new.group.as_ref()),
     ]
     .into_iter()
-    .find(|(_, old, new)| old != new)
-    // The change of the version says it all.
-    .filter(|_| old_node.target().engine == new_node.target().engine)?;
+    .find(|(_, old, new)| old != new)?;
     let value = |text: Option<&String>| text.cloned().map_or(ComparedValue::Absent, ComparedValue::Text);
     Some(
         Change::new(Subject::Runtime(name), ChangeClass::Changed, value(wanted), value(live))

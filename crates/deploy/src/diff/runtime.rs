@@ -68,12 +68,8 @@ impl RuntimePart {
         let text = |text: &MappedText| Spanned::new(text.as_str().to_owned(), text.span());
         let mounts = |storage| runtime.mounts.iter().filter(move |mount| mount.storage == storage);
         match self {
-            Self::Image => runtime
-                .image
-                .iter()
-                .filter(|_| !runtime.is_managed)
-                .map(|image| as_written(image.span))
-                .collect(),
+            Self::Image if runtime.is_managed => Vec::new(),
+            Self::Image => runtime.image.iter().map(|image| as_written(image.span)).collect(),
             Self::MemoryLimit => runtime.memory_limit.iter().map(number).collect(),
             Self::OpenFilesLimit => runtime.open_files_limit.iter().map(number).collect(),
             Self::Ports => runtime

@@ -55,11 +55,14 @@ pub(super) fn version_change(
     } else {
         format!("{old_name} cannot load what {new_name} writes (only {} can)", compatible_versions(after))
     };
-    let files = persists(state)
-        .then(|| format!("copy each data folder before the first start, to be able to go back: {rollback}"));
-    let has_replicas = matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas());
-    let order = "restart replicas first: an old one may not be able to follow a new primary";
-    let notes: Vec<String> = files.into_iter().chain(has_replicas.then(|| order.to_owned())).collect();
+    let mut notes = Vec::new();
+    if persists(state) {
+        notes
+            .push(format!("copy each data folder before the first start, to be able to go back: {rollback}"));
+    }
+    if matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas()) {
+        notes.push("restart replicas first: an old one may not be able to follow a new primary".to_owned());
+    }
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
 }
 
@@ -104,9 +107,9 @@ pub(super) fn is_default_change(change: &Change) -> bool {
 /// Reports a changed default, and suggests the setting that keeps the old value.
 pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let name = change.subject.name().unwrap_or_default().to_owned();
-    let line = keep_default(&name, old_node.target(), new_node.target());
     // Do not suggest the old value if changing back to it is risky.
-    let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
+    let is_risky = hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_some();
+    let line = if is_risky { None } else { keep_default(&name, old_node.target(), new_node.target()) };
     let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
     Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
 }

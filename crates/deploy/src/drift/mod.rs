@@ -65,6 +65,7 @@ pub fn detect<'m>(
     let context =
         DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
+    // Before the managed caches are added, because it pairs each report with one of `states`.
     let steps = plan::for_drift(model, &states, &nodes);
     nodes.extend(reported.into_iter().filter_map(|node: AnyNode<'m>| {
         let AnyNode::Server(deployment, _) = node else { return None };

@@ -66,7 +66,9 @@ fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Opti
     let (address, client) = (declared_address(model, node), client_binary(node.target().engine));
     let beside = Path::new(&node.service().binary).with_file_name(client);
     words.push(format!("{} -h {} -p {}", beside.display(), address.host, address.port));
-    words.extend(is_cluster.then(|| "-c".to_owned()));
+    if is_cluster {
+        words.push("-c".to_owned());
+    }
     words.extend(admin.map(|admin| format!("--user {}", admin.name.value)));
     if let Some(tls) = node.tls() {
         let files =

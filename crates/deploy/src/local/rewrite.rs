@@ -181,7 +181,7 @@ impl LocalFleet {
         if rewriter.has_tls { self.create_certificates() } else { Ok(()) }
     }
 
-    /// macOS has only 127.0.0.1 unless told otherwise.
+    /// macOS has only 127.0.0.1 by default.
     pub(crate) fn check_addresses(&self, model: &Model) -> Result<(), String> {
         let is_missing = |address: &String| {
             TcpListener::bind((address.as_str(), 0))
@@ -215,6 +215,12 @@ impl Rewriter<'_> {
         text(self.fleet.path(name).display())
     }
 
+    /// The path of a certificate or key. Also notes that these must be generated.
+    fn tls_file(&mut self, name: &str) -> RawValue {
+        self.has_tls = true;
+        self.path(name)
+    }
+
     fn group(&mut self, group: &mut RawTable, node: &AnyNode<'_>, binaries: &Binaries) {
         let (dir, span, wanted) = (node.group_dir(), node.group_name().span, node.target().release());
         let Some((found, program)) = binaries.best(wanted) else { return };
@@ -236,6 +242,7 @@ impl Rewriter<'_> {
                 tls.set(key, self.path(name), span);
             }
         }
+        // `up` runs `apply`, which needs a user that may change the servers.
         if let AnyNode::Server(deployment, _) = node
             && deployment.admin().is_none()
             && let Some(users) = table_mut(group, "users")
@@ -257,9 +264,10 @@ impl Rewriter<'_> {
             }
             _ => None,
         });
-        if let Some((name, span)) = reference
-            .filter(|_| table.entries.keys().all(|key| ["env", "file", "hashed"].contains(&key.as_str())))
-        {
+        // A table with further keys is not a secret, even if one of them is called `env` or `file`.
+        let has_only_secret_keys =
+            table.entries.keys().all(|key| ["env", "file", "hashed"].contains(&key.as_str()));
+        if has_only_secret_keys && let Some((name, span)) = reference {
             let path = self.fleet.secrets_dir().join(name);
             table.entries.remove("hashed");
             if table.get("file").is_some() {
@@ -297,18 +305,16 @@ impl Rewriter<'_> {
                 RawValue::Text(size) => parse_size(size).ok(),
                 _ => None,
             };
-            let file = match (normalized(key).as_str(), number) {
-                ("maxmemory", Some(bytes)) => Err(small(bytes).next_multiple_of(1024).to_string()),
+            *value = match (normalized(key).as_str(), number) {
+                ("maxmemory", Some(bytes)) => text(small(bytes).next_multiple_of(1024)),
                 ("memory-limit", Some(megabytes)) => {
-                    Err((small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE).to_string())
+                    text(small(megabytes.saturating_mul(MEGABYTE)) / MEGABYTE)
                 }
-                ("tls-cert-file" | "tls-client-cert-file" | "ssl-chain-cert", _) => Ok(CERT_FILE),
-                ("tls-key-file" | "tls-client-key-file" | "ssl-key", _) => Ok(KEY_FILE),
-                ("tls-ca-cert-file" | "ssl-ca-cert", _) => Ok(CA_FILE),
+                ("tls-cert-file" | "tls-client-cert-file" | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
+                ("tls-key-file" | "tls-client-key-file" | "ssl-key", _) => self.tls_file(KEY_FILE),
+                ("tls-ca-cert-file" | "ssl-ca-cert", _) => self.tls_file(CA_FILE),
                 _ => continue,
             };
-            self.has_tls |= file.is_ok();
-            *value = file.map_or_else(RawValue::Text, |name| self.path(name));
         }
     }
 }

@@ -112,8 +112,12 @@ fn diff_lines(old: &ExistingFile, new: &Artifact) -> (Vec<(ChangeTag, String)>, 
                 line.to_owned()
             };
             lines.push(DiffLine::Text(tag, text));
-            lines.extend(change.missing_newline().then_some(DiffLine::MissingNewline));
-            edits.extend((tag != ChangeTag::Equal).then(|| (tag, line.to_owned())));
+            if change.missing_newline() {
+                lines.push(DiffLine::MissingNewline);
+            }
+            if tag != ChangeTag::Equal {
+                edits.push((tag, line.to_owned()));
+            }
         }
     }
     (edits, lines)
@@ -167,7 +171,10 @@ pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<Da
     let mut hazards = BTreeMap::<DataHazard, Vec<&str>>::new();
     for file in &comparison.changed {
         let is_conf = ENGINES.into_iter().any(|engine| path_ends_with(file.new, conf_file_name(engine)));
-        let Some(old) = file.old.as_ref().filter(|_| is_conf) else { continue };
+        if !is_conf {
+            continue;
+        }
+        let Some(old) = &file.old else { continue };
         let confs = [&old.bytes, &file.new.bytes].map(|bytes| ConfDoc::parse(&bytes[..]));
         for setting in DATA_SETTINGS {
             if let [Some(old), Some(new)] = confs.each_ref().map(|conf| effective_value(conf, setting))

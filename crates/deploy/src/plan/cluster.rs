@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{SLOT_COUNT, Slots};
 
-use super::group::{DeclaredShard, Group, GroupKind, Member, Role, Status};
+use super::group::{DeclaredShard, Group, GroupKind, Member, OpenSlot, Role, Status};
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner, Unpredictable};
 use crate::change::Risk;
@@ -12,6 +12,8 @@ use crate::change::Risk;
 impl Group {
     /// A node of the cluster that new nodes join.
     pub fn seed(&self) -> Option<&Member> {
+        // A new node is a cluster of its own, so the real cluster is the one with the most nodes that know
+        // each other.
         let rank = |member: &&Member| {
             let peers = self.running().filter(|other| member.knows(other) && other.knows(member)).count();
             (std::cmp::Reverse((peers, member.has_slots())), !member.is_declared)
@@ -50,9 +52,10 @@ impl Group {
 impl Planner<'_> {
     /// Adds new nodes, and finishes what an interrupted run has left.
     pub(super) fn join_cluster(&mut self) -> Result<(), Unpredictable> {
-        let Some(seed) = self.group.seed().filter(|_| self.group.is_cluster()).cloned() else {
+        if !self.group.is_cluster() {
             return Ok(());
-        };
+        }
+        let Some(seed) = self.group.seed().cloned() else { return Ok(()) };
         if let Some(stopped) =
             self.names(|member| member.status == Status::Stopped && member.has_slots()).first()
         {
@@ -63,11 +66,13 @@ impl Planner<'_> {
             self.names(|member| !member.is_running() && member.has_slots()),
             &[Condition::Responds],
         )?;
+
         let is_outside =
             |member: &Member| member.name != seed.name && !(member.knows(&seed) && seed.knows(member));
         let outsiders = self.members(|member| {
             member.is_declared && member.is_selected && member.is_running() && is_outside(member)
         });
+        // `CLUSTER MEET` merges whole clusters, so a node with data or peers of its own must not join.
         for member in &outsiders {
             let peers = member.cluster.as_ref().map_or(0, |cluster| cluster.view.len());
             let known = self.group.declared().filter(|other| member.knows(other)).count();
@@ -82,6 +87,7 @@ impl Planner<'_> {
         if !self.group.is_fully_selected() {
             return Ok(());
         }
+
         self.assign_slots()?;
         for shard in self.group.shards() {
             let heir = self.group.heir(&shard).map(|(primary, _)| primary);
@@ -89,6 +95,7 @@ impl Planner<'_> {
             else {
                 continue;
             };
+            // Every node joins as an empty primary. Such a node can become a replica without any risk.
             let is_spare = |member: &Member| {
                 member.is_primary()
                     && !member.has_slots()
@@ -110,7 +117,9 @@ impl Planner<'_> {
         let primary_of =
             |name: &String| self.group.member(name).and_then(Member::primary).unwrap_or(name).to_owned();
         for member in self.group.running().filter(|member| member.is_primary()) {
-            for (slot, is_migrating, peer) in member.cluster.iter().flat_map(|cluster| &cluster.open_slots) {
+            for OpenSlot { slot, is_migrating, peer } in
+                member.cluster.iter().flat_map(|cluster| &cluster.open_slots)
+            {
                 // The peer may have failed over or left since. The slot then stays where it is.
                 let (own, peer) =
                     (member.name.clone(), peer.as_ref().map_or_else(|| member.name.clone(), primary_of));
@@ -132,8 +141,13 @@ impl Planner<'_> {
                 .iter()
                 .filter(|slot| !assigned.iter().any(|slots| slots.contains(*slot)))
                 .collect();
-            let Some(leader) = self.group.leader(&shard).filter(|_| !free.0.is_empty()) else { continue };
+            if free.0.is_empty() {
+                continue;
+            }
+            let Some(leader) = self.group.leader(&shard) else { continue };
             let leader = leader.name.clone();
+            // In a cluster that is in use, a slot without an owner may have had keys. Assigning it would hide
+            // that loss.
             if self.group.running().any(|member| member.data.has_keys) {
                 // A slot has no owner for a moment while it moves.
                 return match self.group.check(&[Condition::Agreed], &[]) {
@@ -153,6 +167,8 @@ impl Planner<'_> {
             if let Some((primary, heir)) = self.group.heir(&shard) {
                 self.switch_over(Phase::Reshape, &primary.clone(), &heir.name.clone(), false);
             }
+            // All nodes of this shard replicate from other shards. A replica only becomes an empty primary
+            // through `CLUSTER RESET`, which also makes it forget the cluster.
             if self.group.leader(&shard).is_none() {
                 let first = &shard.members[0];
                 self.add_disruptive(Phase::Reshape, first, Operation::Detach);
@@ -166,6 +182,7 @@ impl Planner<'_> {
         while let Some((from, to, slots)) = self.next_move(&leaders) {
             self.move_slots(Phase::Reshape, &from, &to, &slots);
         }
+        // Again, for the former primaries that have now given away all their slots.
         self.attach_replicas(&leaders);
         Ok(())
     }
@@ -194,10 +211,9 @@ impl Planner<'_> {
                 if would_empty {
                     slots.pop();
                 }
-                moves
-                    .extend((!slots.is_empty()).then(|| {
-                        (would_empty, (from.name.clone(), to.clone(), slots.into_iter().collect()))
-                    }));
+                if !slots.is_empty() {
+                    moves.push((would_empty, (from.name.clone(), to.clone(), slots.into_iter().collect())));
+                }
             }
         }
         moves.into_iter().min_by_key(|(would_empty, _)| *would_empty).map(|(_, next)| next)
@@ -205,16 +221,24 @@ impl Planner<'_> {
 
     fn move_slots(&mut self, phase: Phase, from: &str, to: &str, slots: &Slots) {
         let Some((source, target)) = self.group.member(from).zip(self.group.member(to)) else { return };
+        // An estimate: it assumes that all slots of the source are equally large.
         let size =
             source.data.dataset_size * slots.iter().count() as u64 / source.slots().count().max(1) as u64;
-        let is_too_much = size > 0 && (1..target.data.used_memory + size).contains(&target.data.memory_limit);
-        let reason = format!("about {} MB of keys move to {to}, which exceeds its `maxmemory`", size >> 20);
+        let limit = target.data.memory_limit;
+        let is_too_much = size > 0 && limit > 0 && target.data.used_memory + size > limit;
+
+        // A move that has begun is finished in any case, because open slots make commands with several keys fail.
         let is_resumed = phase == Phase::Join;
         let requires = if is_resumed { &[Condition::Agreed] } else { self.group.health() };
-        self.add(phase, [to], Operation::MoveSlots { from: from.to_owned(), slots: slots.clone() })
-            .requires(requires)
-            .until(&[Condition::Agreed])
-            .risks((is_too_much && !is_resumed).then(|| Warning::new(Risk::Eviction, reason)));
+        let step =
+            self.add(phase, [to], Operation::MoveSlots { from: from.to_owned(), slots: slots.clone() });
+        step.requires(requires).until(&[Condition::Agreed]);
+        if is_too_much && !is_resumed {
+            let reason =
+                format!("about {} MB of keys move to {to}, which exceeds its `maxmemory`", size >> 20);
+            step.risks([Warning::new(Risk::Eviction, reason)]);
+        }
+
         self.simulate_slots(from, slots, false);
         self.simulate_slots(to, slots, true);
         self.simulate(from, |Member { data, .. }| {
@@ -241,10 +265,13 @@ impl Planner<'_> {
         // A node refuses to forget its own primary.
         undeclared.sort_by_key(Member::is_primary);
         for member in undeclared {
-            let removal = Warning::new(Risk::Removal, "it leaves the cluster, and is reset");
-            self.add(Phase::Forget, [&member.name], Operation::Forget)
-                .requires(if member.is_running() { &[Condition::Synchronized] } else { &[] })
-                .risks((member.status != Status::Stopped).then_some(removal));
+            let step = self.add(Phase::Forget, [&member.name], Operation::Forget);
+            if member.is_running() {
+                step.requires(&[Condition::Synchronized]);
+            }
+            if member.status != Status::Stopped {
+                step.risks([Warning::new(Risk::Removal, "it leaves the cluster, and is reset")]);
+            }
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::group::{Activity, Group, GroupKind, Link, Member, PeerView, Role, SentinelView, Status};
+use super::restart::TARGET_PRIORITY;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -170,6 +171,7 @@ impl Group {
                     Problem::Unreachable(replica.name.clone()),
                 )?;
             }
+            // `peers` does not count the sentinel itself.
             ensure(view.peers + 1 >= self.watchers.len(), name, Problem::NoQuorum)
         })
     }
@@ -177,7 +179,13 @@ impl Group {
     /// Sentinel promotes the replica with the lowest priority above 0 (`sentinelSelectSlave` in sentinel.c).
     fn preferred(&self, member: &Member) -> Outcome {
         self.for_each_view(|name, view| {
-            let first = view.replicas.iter().filter(|(_, priority)| **priority == 1).map(|(name, _)| name);
+            // `Planner::switch_over` marks the target, and no other replica may have the same mark. Sentinels
+            // only learn priorities from `INFO`, so their view lags behind the servers.
+            let first = view
+                .replicas
+                .iter()
+                .filter(|(_, priority)| **priority == TARGET_PRIORITY)
+                .map(|(name, _)| name);
             ensure(first.eq([&member.name]), name, Problem::NotPreferred(member.name.clone()))
         })
     }
@@ -190,6 +198,7 @@ impl Group {
             let Some(own) = state.view.get(&state.id) else { continue };
             // The servers resolve a collision by raising an epoch, which could take back a slot that just moved.
             ensure(own.primary_id.is_some() || epochs.insert(own.epoch), name, Problem::EpochCollision)?;
+            // A node with an empty view was not asked, so it cannot disagree.
             for (observer, other) in states().filter(|(_, other)| !other.view.is_empty()) {
                 let seen = other.view.get(&state.id).filter(|seen| seen.is_reachable);
                 ensure(seen.is_some(), observer, Problem::Unreachable(name.clone()))?;

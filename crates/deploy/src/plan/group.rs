@@ -128,10 +128,19 @@ pub struct ClusterState {
     pub id: String,
     pub is_ok: bool,
     pub slots: Slots,
-    /// The slots that it is migrating (`true`) or importing, with the other member.
-    pub open_slots: Vec<(u16, bool, Option<String>)>,
+    pub open_slots: Vec<OpenSlot>,
     /// What it knows about each node, including itself, by ID. Empty if it was not asked.
     pub view: BTreeMap<String, PeerView>,
+}
+
+/// A slot whose move has begun, as one of the two nodes reports it.
+#[derive(Debug, Clone)]
+pub struct OpenSlot {
+    pub slot: u16,
+    /// True if the slot is migrating away, false if it is being imported.
+    pub is_migrating: bool,
+    /// The other node. `None` if that is not a member.
+    pub peer: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -275,6 +284,8 @@ impl Group {
     /// The primary of a replicated deployment. Of several, the one that clients most likely use.
     pub fn primary(&self) -> Option<&Member> {
         let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
+        // Clients ask the sentinels, so their votes count most. A server without keys may have just
+        // restarted, and must not win against one that has the data.
         let rank = |member: &&Member| {
             let views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
             let votes = views.filter(|view| view.primary.as_ref() == Some(&member.name)).count();

@@ -39,7 +39,10 @@ pub enum Goal {
     },
 }
 
+/// The steps for all groups, in the order in which to take them. Empty if there is nothing to do.
 pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
+    // A login between servers and sentinels must change on all of them in one run. A node that the selection
+    // leaves out would be locked out, or lock out the others.
     let changes_login = |member: &Member| member.work.updates.iter().any(|update| update.is_internal_login);
     let is_login_at_risk = groups.iter().any(|group| {
         let restarts_sentinel =
@@ -49,6 +52,7 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
             .iter()
             .any(|member| member.is_selected && (changes_login(member) || restarts_sentinel(member)))
     });
+
     let mut steps = Vec::new();
     for group in groups {
         let mut planner = Planner { group: group.clone(), goal, steps: Vec::new() };
@@ -59,6 +63,7 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
         planner.run();
         steps.extend(planner.steps);
     }
+    // The sort is stable, so the steps of one phase stay in the order in which they were simulated.
     steps.sort_by_key(|step| step.phase);
     steps
 }
@@ -77,8 +82,10 @@ impl Planner<'_> {
     fn run(&mut self) {
         let is_target = matches!(self.goal, Goal::Failover { group, .. } if *group == self.group.name);
         if is_target || self.group.members.iter().any(|member| member.is_selected) {
+            // `Unpredictable` only ends the plan early. The steps up to there are valid.
             let _ = self.plan_all();
         } else {
+            // None of its servers is selected, but its sentinels may be.
             self.monitor();
             self.reset_sentinels();
         }
@@ -103,6 +110,7 @@ impl Planner<'_> {
         if *self.goal == Goal::Everything {
             self.restart_nodes();
         }
+        // Moving slots and removing members affects every node, so a partial selection does neither.
         if self.group.is_fully_selected() {
             self.reshape_cluster()?;
             self.remove_undeclared();
@@ -117,6 +125,7 @@ impl Planner<'_> {
             return;
         };
         let mut others = self.steps.iter().filter(|step| step.operation != Operation::Install);
+        // Any other kind of step, such as a start or a new password, may be what makes the group healthy.
         if others.next().is_some_and(|next| next.is_disruptive() && next.requires == self.group.health()) {
             self.steps[index].requires(self.group.health());
         }
@@ -146,11 +155,13 @@ impl Planner<'_> {
         self.add(phase, [node], operation).requires(health)
     }
 
+    /// Adds a manual step. It sorts before all other steps, so `apply` stops before it changes anything more.
     fn block(&mut self, node: &str, blocker: Blocker) -> Unpredictable {
         self.add(Phase::Blocked, [node], Operation::Manual(blocker));
         Unpredictable
     }
 
+    /// Ends the plan with a wait for `conditions`. Does nothing if `nodes` is empty.
     fn wait(
         &mut self,
         phase: Phase,

@@ -10,27 +10,34 @@ impl Planner<'_> {
     /// Stops at whatever needs a person, or hides the state of a server.
     pub(super) fn settle(&mut self) -> Result<(), Unpredictable> {
         let can_start = *self.goal == Goal::Everything;
-        let mut outcome = Ok(());
-        for member in self.members(|member| member.is_selected && can_start) {
-            for blocker in member.work.blockers {
-                outcome = Err(self.block(&member.name, blocker));
+        // These blockers are about files, settings and restarts, which the other goals leave alone.
+        if can_start {
+            // Report all of them, not only the first.
+            let mut outcome = Ok(());
+            for member in self.members(|member| member.is_selected) {
+                for blocker in member.work.blockers {
+                    outcome = Err(self.block(&member.name, blocker));
+                }
             }
+            outcome?;
         }
-        outcome?;
+
         let unsettled = self.names(|member| match member.status {
             Status::Running => false,
             Status::Busy(_) => true,
+            // If we may start it, that is a step of its own.
             Status::Stopped => member.is_selected && member.is_declared && !can_start,
             Status::Unresponsive(_) => member.is_selected && member.is_declared,
         });
         self.wait(Phase::Settle, unsettled, &[Condition::Responds])?;
+
+        // Roles are about to change, so any plan would be outdated.
         let in_failover =
             self.group.watchers.iter().any(|watcher| watcher.status == Status::Busy(Activity::FailingOver));
-        self.wait(
-            Phase::Settle,
-            self.names(|member| in_failover && member.is_declared),
-            &[Condition::NoFailover],
-        )
+        if in_failover {
+            self.wait(Phase::Settle, self.names(|member| member.is_declared), &[Condition::NoFailover])?;
+        }
+        Ok(())
     }
 
     pub(super) fn update_nodes(&mut self) {
@@ -82,11 +89,14 @@ impl Planner<'_> {
                 .until(&[Condition::Responds])
                 .risks(losses);
         }
+
         let mut new: Vec<String> = new.into_iter().map(|member| member.name).collect();
         let mut primary = self.group.primary().map(|primary| primary.name.clone());
         if let GroupKind::Replicated { initial_primary } = self.group.kind.clone()
             && primary.is_none()
         {
+            // On the first start, the initial primary gets a step of its own, so that it answers before its
+            // replicas start. If some servers have run before, one of them may be the primary instead.
             let first: Vec<String> =
                 new.extract_if(.., |name| *name == initial_primary && old.is_empty()).collect();
             self.add(phase, first, Operation::Start).until(&[Condition::Responds]);
@@ -100,6 +110,8 @@ impl Planner<'_> {
                 self.simulate_replica(&name, primary);
             }
         }
+
+        // The real role and data of a server that has run before are unknown until it is up again.
         let has_roles = matches!(self.group.kind, GroupKind::Replicated { .. } | GroupKind::Cluster(_));
         if has_roles && !old.is_empty() { Err(Unpredictable) } else { Ok(()) }
     }
@@ -124,8 +136,16 @@ impl Planner<'_> {
 
     pub(super) fn remove_undeclared(&mut self) {
         self.replace_undeclared_primary();
-        let has_units = *self.goal == Goal::Everything;
-        for member in self.members(|member| has_units && !member.is_declared && member.has_unit) {
+        // The other goals use only the Redis protocol, which cannot remove a unit.
+        if *self.goal == Goal::Everything {
+            self.remove_units();
+        }
+        self.forget_undeclared();
+        self.reset_sentinels();
+    }
+
+    fn remove_units(&mut self) {
+        for member in self.members(|member| !member.is_declared && member.has_unit) {
             if member.status == Status::Stopped {
                 self.add(Phase::Remove, [member.name], Operation::Remove);
                 continue;
@@ -138,7 +158,5 @@ impl Planner<'_> {
                 .risks([Warning::new(Risk::Removal, reason)]);
             self.simulate(&member.name, |member| member.status = Status::Stopped);
         }
-        self.forget_undeclared();
-        self.reset_sentinels();
     }
 }

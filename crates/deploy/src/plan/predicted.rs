@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::spec::Platform;
-use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_model::{AnyNode, Model, Slots, Topology};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
 
@@ -59,7 +59,9 @@ impl<'m> Specs<'m> {
     fn name(&self, old: &AnyNode<'m>) -> String {
         let (host, port) = address(self.old, old);
         match self.new_nodes.get(&(host, port)) {
+            // A server is identified by its address, so it takes the name that the new spec has for that.
             Some(new) => new.id().to_string(),
+            // Its name now belongs to a node at another address.
             None if AnyNode::find(self.new, &old.name()).is_ok() => format!("{host}:{port}"),
             None => old.id().to_string(),
         }
@@ -85,7 +87,7 @@ impl<'m> Specs<'m> {
         }
         member.cluster = shard.map(|shard| ClusterState {
             id: member.name.clone(),
-            slots: Some(&shard.slots).filter(|_| primary == index).cloned().unwrap_or_default(),
+            slots: if primary == index { shard.slots.clone() } else { Slots::default() },
             view: (0..deployment.nodes.len()).map(|index| (name_of(index), PeerView::default())).collect(),
             ..ClusterState::default()
         });
@@ -123,13 +125,19 @@ impl<'m> Specs<'m> {
         };
         let (old_layout, layout) = (NodeLayout::new(self.old, old), NodeLayout::new(self.new, node));
         let (from, to) = (old.target().release(), node.target().release());
-        let reasons = [
-            (from != to).then_some(RestartReason::Version { from, to }),
-            (old_layout.unit != layout.unit).then_some(RestartReason::Takeover(old_layout.unit)),
-            (start_stamp(self.old, old) != start_stamp(self.new, node)).then_some(RestartReason::Startup),
-        ];
+        let mut restart = Vec::new();
+        if from != to {
+            restart.push(RestartReason::Version { from, to });
+        }
+        if old_layout.unit != layout.unit {
+            restart.push(RestartReason::Takeover(old_layout.unit));
+        }
+        // Last, because `Work` drops this reason if there is another.
+        if start_stamp(self.old, old) != start_stamp(self.new, node) {
+            restart.push(RestartReason::Startup);
+        }
         let known = Circumstances {
-            restart: reasons.into_iter().flatten().collect(),
+            restart,
             lacks_open_files: client_files(old) < client_files(node),
             accepts_requirepass: false,
             loads_data: matches!(old, AnyNode::Server(deployment, _) if deployment.has_replicas() || saves_data(old)),
@@ -153,6 +161,7 @@ impl<'m> Specs<'m> {
     fn watchers(&self, group: &Group, all: &[Group]) -> Vec<Watcher> {
         let Some((set, master_name)) = Group::monitor(self.new, &group.name) else { return Vec::new() };
         let sentinels = || all.iter().filter(|other| other.name == set).flat_map(|other| &other.members);
+        // With another sentinel set or another `master-name`, no sentinel monitors the deployment yet.
         let view = (Group::monitor(self.old, &group.name) == Some((set.clone(), master_name))).then(|| {
             SentinelView {
                 primary: group.primary().map(|primary| primary.name.clone()),
@@ -164,7 +173,7 @@ impl<'m> Specs<'m> {
             name: sentinel.name.clone(),
             is_selected: true,
             status: sentinel.status.clone(),
-            view: view.clone().filter(|_| !sentinel.is_new),
+            view: if sentinel.is_new { None } else { view.clone() },
         };
         sentinels().filter(|sentinel| sentinel.is_declared).map(watcher).collect()
     }

@@ -1,6 +1,7 @@
 //! The roles in a replicated deployment, and what its sentinels know.
 
 use super::group::{GroupKind, Member, Status, Watcher};
+use super::restart::TARGET_PRIORITY;
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner, Unpredictable};
 use crate::change::Risk;
@@ -28,24 +29,34 @@ impl Planner<'_> {
             member.is_primary() && member.data.has_keys && (member.is_running() || !is_watched)
         };
         match others.iter().find(is_rival) {
+            // Sentinel turns a second primary into a replica by itself.
             Some(rival) if is_watched => {
                 self.wait(Phase::Settle, vec![rival.name.clone()], &[Condition::Synchronized])?;
             }
+            // The running primary is empty, so the data is on the stopped one. Let that start.
             Some(rival) if !rival.is_running() && !primary.data.has_keys => {}
             Some(rival) if !rival.is_running() => {
                 return Err(self.block(&rival.name, Blocker::ReplacedPrimary(primary.name)));
             }
+            // Either may have writes that the other lacks, and only a person can choose.
             Some(rival) => return Err(self.block(&rival.name, Blocker::TwoPrimaries(primary.name))),
             None => {}
         }
         self.announce(&primary)?;
+
         for stray in
             others.iter().filter(|member| member.is_running() && member.primary() != Some(&primary.name))
         {
+            // With a replication ID that the primary has or had, its keys come from the same data set.
             let is_copy = stray.data.history.first().is_some_and(|id| primary.data.history.contains(id));
-            let loss = Warning::new(Risk::DataLoss, "it has keys from another server, and drops them");
-            self.add(Phase::Repair, [&stray.name], Operation::Replicate { primary: primary.name.clone() })
-                .risks((stray.data.has_keys && !is_copy).then_some(loss));
+            let step = self.add(
+                Phase::Repair,
+                [&stray.name],
+                Operation::Replicate { primary: primary.name.clone() },
+            );
+            if stray.data.has_keys && !is_copy {
+                step.risks([Warning::new(Risk::DataLoss, "it has keys from another server, and drops them")]);
+            }
             self.simulate_replica(&stray.name, &primary.name);
         }
         self.add(Phase::Repair, self.names(|member| member.has_unsaved_role), Operation::SaveRole);
@@ -58,19 +69,25 @@ impl Planner<'_> {
         let follows_own_replica = |member: &&Member| {
             group.replicas_of(&member.name).any(|replica| member.primary() == Some(&replica.name))
         };
+        // The higher offset has all writes. On a tie, finish the switchover to the marked target.
         let newest = group
             .running()
             .filter(follows_own_replica)
-            .max_by_key(|member| (member.data.offset, member.priority == 1));
+            .max_by_key(|member| (member.data.offset, member.priority == TARGET_PRIORITY));
         if let Some(name) = newest.map(|member| member.name.clone()) {
             self.add(Phase::Repair, [name], Operation::Promote).until(&[Condition::Primary]);
             return Err(Unpredictable);
         }
+
+        // A stopped server may turn out to be the primary, so go on and start it. A new one does not count
+        // once others have keys: they would copy its empty data set.
         let is_first_start = group.running().all(|member| !member.data.has_keys);
         let may_become_primary = |member: &Member| !member.is_running() && (is_first_start || !member.is_new);
         if group.declared().any(may_become_primary) {
             return Ok(());
         }
+
+        // Only replicas are left. Sentinel promotes one; without it, a person must choose.
         let replicas = self.names(Member::is_running);
         match replicas.first() {
             Some(first) if self.group.watchers.is_empty() => Err(self.block(first, Blocker::NoPrimary)),
@@ -97,6 +114,8 @@ impl Planner<'_> {
         if !primary.data.has_keys && !views().all(|view| view.primary.as_ref().is_none_or(follows)) {
             return Ok(());
         }
+        // `Announce` runs `SENTINEL FAILOVER`, which is only safe if the sentinels would choose this server.
+        // Otherwise they must forget the deployment and monitor it again.
         let wrong = self.watchers(|watcher| watcher.view.is_some());
         if self.group.check(&[Condition::Preferred], &name).is_ok() {
             self.add(Phase::Repair, name, Operation::Announce).until(&[Condition::Monitored]);

@@ -9,6 +9,11 @@ use crate::change::Risk;
 /// reads the setting, and it needs no temporary primaries. So the servers themselves remember what is left to do.
 const STAND_IN_PRIORITY: u32 = 900_000;
 
+/// Sentinel promotes the replica with the lowest priority above 0, so this one marks the target of a switchover.
+pub(super) const TARGET_PRIORITY: u32 = 1;
+/// For another replica that would tie with the target.
+const RUNNER_UP_PRIORITY: u32 = 2;
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
     #[error("a cluster has several primaries: name a replica with `--to`. Its replicas are {0}")]
@@ -36,10 +41,14 @@ impl Group {
 
     /// The replica that should take over from a primary: the one that Sentinel would choose.
     pub(crate) fn successor<'g>(&'g self, primary: &'g str) -> Option<&'g Member> {
+        // Only Sentinel refuses to promote a replica with priority 0. Without it, such a replica just comes
+        // last.
         let is_eligible =
             |member: &&Member| member.is_declared && (self.watchers.is_empty() || member.wanted_priority > 0);
-        let rank =
-            |member: &&Member| (member.wanted_priority == 0, member.priority != 1, member.wanted_priority);
+        // An interrupted run may already have marked a target. Keep that choice.
+        let rank = |member: &&Member| {
+            (member.wanted_priority == 0, member.priority != TARGET_PRIORITY, member.wanted_priority)
+        };
         self.replicas_of(primary).filter(is_eligible).min_by_key(rank)
     }
 
@@ -75,6 +84,7 @@ impl Group {
         }
     }
 
+    /// If `primary` is only temporary, the running replica that gets the role back.
     fn replaced_by(&self, primary: &Member) -> Option<&Member> {
         let member =
             self.members.get(usize::try_from(primary.priority.checked_sub(STAND_IN_PRIORITY)?).ok()?)?;
@@ -88,6 +98,8 @@ impl Planner<'_> {
     pub(super) fn restart_nodes(&mut self) {
         let is_due =
             |member: &Member| member.is_selected && member.is_running() && !member.work.restart.is_empty();
+        // Each pass simulates the step that it adds, so a primary that has handed over its role comes up
+        // again as a replica.
         loop {
             let replicas = self.group.running().filter(|member| is_due(member) && !member.is_primary());
             let primaries = || self.group.running().filter(|member| member.is_primary());
@@ -103,6 +115,8 @@ impl Planner<'_> {
                 let is_left_behind = |replica: &Member| {
                     !replica.is_selected && (replica.work.needs_install || !replica.work.restart.is_empty())
                 };
+                // After this upgrade, a replica that stays on the old version could not load what its primary
+                // sends.
                 if primary.work.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
                     && self.group.replicas_of(&primary.name).any(is_left_behind)
                 {
@@ -111,11 +125,12 @@ impl Planner<'_> {
                 }
                 // A cluster node without slots cannot fail over, and has no clients.
                 let serves = !self.group.is_cluster() || primary.has_slots();
-                match self.successor(&primary.name).filter(|_| serves) {
-                    Some(to) => {
-                        self.switch_over(Phase::Restart, &primary, &to, self.group.watchers.is_empty());
-                    }
-                    None => self.restart(&primary),
+                if serves && let Some(to) = self.successor(&primary.name) {
+                    // Without Sentinel, the old primary gets its role back after its restart.
+                    let is_temporary = self.group.watchers.is_empty();
+                    self.switch_over(Phase::Restart, &primary, &to, is_temporary);
+                } else {
+                    self.restart(&primary);
                 }
             } else {
                 break;
@@ -129,30 +144,38 @@ impl Planner<'_> {
         let is_only_copy =
             member.is_primary() && !is_sentinel && (!self.group.is_cluster() || member.has_slots());
         let loses_data = is_only_copy && data.has_keys && !data.survives_restart;
+        // It would come back empty, and its replicas would copy that.
         if loses_data && self.group.replicas_of(name).next().is_some() {
             self.block(name, Blocker::NoSuccessor);
         }
-        let downtime = Warning::new(Risk::Downtime, "no other server takes its clients while it restarts");
-        let loss = Warning::new(Risk::DataLoss, "it comes back without its keys");
-        let siblings = member.primary().map(|primary| self.group.replicas_of(primary).count());
-        let refusal = siblings.filter(|count| *count <= member.min_replicas as usize).map(|_| {
-            Warning::new(
+
+        let mut risks = member.work.restart_risks.clone();
+        // Clients of memcached treat a missing server as a miss.
+        if is_only_copy && self.group.kind != GroupKind::Memcached {
+            risks.push(Warning::new(Risk::Downtime, "no other server takes its clients while it restarts"));
+        }
+        // The count includes this replica, so one fewer is left while it restarts.
+        if let Some(primary) = member.primary()
+            && self.group.replicas_of(primary).count() <= member.min_replicas as usize
+        {
+            risks.push(Warning::new(
                 Risk::Downtime,
                 "with `min-replicas-to-write`, the primary refuses writes while a replica restarts",
-            )
-        });
+            ));
+        }
+        if loses_data {
+            risks.push(Warning::new(Risk::DataLoss, "it comes back without its keys"));
+        }
+
+        // With a broken link the group is never healthy, and this restart may be what fixes it.
         let requires =
             if member.has_link(Link::Down) { &[Condition::AllRespond] } else { self.group.health() };
         let phase = if is_sentinel { Phase::RestartSentinels } else { Phase::Restart };
-        // Clients of memcached treat a missing server as a miss.
-        let has_downtime = is_only_copy && self.group.kind != GroupKind::Memcached;
+
         self.add(phase, [name], Operation::Restart(member.work.restart.clone()))
             .requires(requires)
             .until(&[Condition::Responds])
-            .risks(member.work.restart_risks.clone())
-            .risks(has_downtime.then_some(downtime))
-            .risks(refusal)
-            .risks(loses_data.then_some(loss));
+            .risks(risks);
         self.simulate(name, |member| {
             member.work.restart.clear();
             member.priority = member.wanted_priority;
@@ -177,27 +200,39 @@ impl Planner<'_> {
         for replica in
             self.members(|member| is_watched && member.primary() == Some(from) && member.is_running())
         {
-            if (replica.name == to) != (replica.priority == 1) {
-                let priority = if replica.name == to { 1 } else { 2 };
+            let is_target = replica.name == to;
+            if is_target != (replica.priority == TARGET_PRIORITY) {
+                let priority = if is_target { TARGET_PRIORITY } else { RUNNER_UP_PRIORITY };
                 self.add_disruptive(phase, &replica.name, Operation::SetPriority(priority));
                 self.simulate(&replica.name, |member| member.priority = priority);
             }
         }
+
         let is_return = self.group.replaced_by(primary).is_some_and(|original| original.name == to);
         let is_requested = matches!(self.goal, super::Goal::Failover { .. });
-        let downtime =
-            format!("without Sentinel, clients that write to {from} get errors while it is a replica");
-        let loss = "Redis 6.0 cannot hand over its role, so the writes of the last moment may be lost";
+        let mut risks = Vec::new();
+        // Handing the role back ends those errors, and with `failover` the user has asked for the new primary.
+        if !is_watched && !is_cluster && !is_return && !is_requested {
+            let reason =
+                format!("without Sentinel, clients that write to {from} get errors while it is a replica");
+            risks.push(Warning::new(Risk::Downtime, reason));
+        }
+        // `CLUSTER FAILOVER` pauses writes in every version, but `FAILOVER` only exists since 6.2.
+        if !is_cluster && !primary.can_hand_over {
+            let reason = "Redis 6.0 cannot hand over its role, so the writes of the last moment may be lost";
+            risks.push(Warning::new(Risk::DataLoss, reason));
+        }
+        // `health[1..]` leaves out `Synchronized`: the other replicas may only follow in the next plan.
         self.add_disruptive(phase, to, Operation::SwitchOver { from: from.clone(), is_temporary })
             .requires(if is_watched { &[Condition::Preferred] } else { &[] })
             .until(&[Condition::Primary])
             .until(&health[1..])
-            .risks(
-                (!is_watched && !is_cluster && !is_return && !is_requested)
-                    .then(|| Warning::new(Risk::Downtime, downtime)),
-            )
-            .risks((!is_cluster && !primary.can_hand_over).then(|| Warning::new(Risk::DataLoss, loss)));
+            .risks(risks);
+        self.simulate_switchover(primary, to, is_temporary);
+    }
 
+    fn simulate_switchover(&mut self, primary: &Member, to: &str, is_temporary: bool) {
+        let from = &primary.name;
         let followers = self.names(|member| member.primary() == Some(from) || member.name == *from);
         for name in &followers {
             self.simulate_replica(name, to);
@@ -208,7 +243,9 @@ impl Planner<'_> {
         });
         self.simulate(to, |member| {
             (member.role, member.data) = (Role::Primary, primary.data.clone());
-            member.priority = if is_temporary { marker } else { member.priority };
+            if is_temporary {
+                member.priority = marker;
+            }
             if let Some((cluster, slots)) = member.cluster.as_mut().zip(slots) {
                 cluster.slots = slots;
             }
@@ -220,7 +257,10 @@ impl Planner<'_> {
         for member in self.members(|member| {
             member.is_declared && member.is_running() && member.priority != member.wanted_priority
         }) {
-            let is_ours = matches!(member.priority, 1 | 2 | STAND_IN_PRIORITY..);
+            // What a switchover has left is always cleaned up. Any other value is an ordinary change of a
+            // setting.
+            let is_ours =
+                matches!(member.priority, TARGET_PRIORITY | RUNNER_UP_PRIORITY | STAND_IN_PRIORITY..);
             if is_ours || (member.is_selected && *self.goal == super::Goal::Everything) {
                 self.add(Phase::Finish, [member.name], Operation::SetPriority(member.wanted_priority));
             }

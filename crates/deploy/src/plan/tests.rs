@@ -2,7 +2,7 @@
 
 use cachewright_model::{SLOT_COUNT, Slots};
 
-use super::group::{ClusterState, Data, DeclaredShard, PeerView, SentinelView, Watcher};
+use super::group::{ClusterState, Data, DeclaredShard, OpenSlot, PeerView, SentinelView, Watcher};
 use super::*;
 use crate::change::Risk;
 
@@ -242,7 +242,8 @@ fn primaries_that_swap_all_slots_never_run_empty() {
 fn an_open_slot_is_finished_first() {
     let (low, high) = (slots(0..100), slots(100..SLOT_COUNT));
     let mut group = cluster(&[("a", low.clone(), low), ("b", high.clone(), high)]);
-    group.members[1].cluster.as_mut().unwrap().open_slots.push((7, false, Some("a".to_owned())));
+    let importing = OpenSlot { slot: 7, is_migrating: false, peer: Some("a".to_owned()) };
+    group.members[1].cluster.as_mut().unwrap().open_slots.push(importing);
     assert_eq!(outline(&group), ["move-slots b", "move-slots a"]);
 }
 

@@ -97,6 +97,7 @@ impl Work {
             Some(Action::Restart) => (Vec::new(), None),
             _ => return,
         };
+
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
         let is_default_user = subject.name() == Some("default") || setting == "requirepass";
@@ -104,12 +105,16 @@ impl Work {
             if deployment.users.iter().any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some()));
         // The phases keep replicas and sentinels logged in. A user that the spec declares may have other clients.
         risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
+
+        // Risky changes to a user, and a new `requirepass`, can take access away. They wait until replicas
+        // and sentinels use the new login.
         let phase = match (subject, &change.action) {
             (Subject::User(_), Some(Action::Commands(_))) => Phase::Grant,
             (Subject::User(_), _) => Phase::Revoke,
             _ if setting == "requirepass" => Phase::Revoke,
             _ => Phase::Configure,
         };
+
         let needs_restart = match (node, setting) {
             // The planner has steps of its own for these.
             (_, "replica-priority") => return,
@@ -126,6 +131,8 @@ impl Work {
             }
             // A sentinel reports only some of its settings, and has no clients to lose.
             (AnyNode::Sentinel(..), _) | (_, "port" | "tls-port") => true,
+            // The server refuses more clients than its limit of open files allows, and only a restart raises
+            // that.
             (_, "maxclients") if known.lacks_open_files => true,
             _ => commands.is_empty(),
         };
@@ -133,6 +140,7 @@ impl Work {
             self.restart.push(RestartReason::Changed(subject.clone()));
             return self.restart_risks.extend(risk);
         }
+
         let value = match &change.wanted {
             ComparedValue::Text(_) if !setting.is_empty() => Some(change.wanted.to_string()),
             _ => None,
@@ -140,6 +148,8 @@ impl Work {
         let is_internal_login =
             is_internal_user || setting == "requirepass" || REPLICATION_LOGIN.contains(&setting);
         let is_new_login = change.live == ComparedValue::Absent || change.wanted == ComparedValue::Secret;
+        // A rolling restart needs these first: restarted servers use the new logins with those that still
+        // run, and they load only what was saved before the restart.
         let is_urgent = phase == Phase::Grant && is_new_login
             || REPLICATION_LOGIN.contains(&setting)
             || PERSISTENCE.contains(&setting);
@@ -155,6 +165,8 @@ impl Work {
             is_urgent,
             removes_login,
         };
+        // `CONFIG SET requirepass` drops the old password at once. Accept both until all peers use the new
+        // one.
         if setting == "requirepass" && change.live == ComparedValue::Secret && !known.accepts_requirepass {
             self.updates.extend(update.as_additional_password());
         }
@@ -228,9 +240,12 @@ impl Update {
     }
 }
 
+/// Whether the settings in the spec keep the keys across a clean restart.
 pub(super) fn saves_data(node: &AnyNode<'_>) -> bool {
-    let config = node.config().filter(|_| matches!(node, AnyNode::Server(..)));
-    config.is_some_and(|config| {
+    if !matches!(node, AnyNode::Server(..)) {
+        return false;
+    }
+    node.config().is_some_and(|config| {
         config.saves_snapshots() && !config.has_flag("shutdown-on-sigterm", "nosave")
             || config.bool_equals("appendonly", true)
     })

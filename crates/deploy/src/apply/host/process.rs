@@ -75,7 +75,9 @@ impl ProcessHost {
             if start.elapsed() > STOP_TIMEOUT {
                 return Err(HostError::Failed(format!("{unit} does not stop:\n{}", self.log(unit))));
             }
-            if let Some((pid, _)) = self.process(unit).filter(|_| start.elapsed() >= next_signal) {
+            if start.elapsed() >= next_signal
+                && let Some((pid, _)) = self.process(unit)
+            {
                 // It may have just exited.
                 let _ = signal(pid);
                 next_signal += SIGNAL_INTERVAL;
@@ -174,6 +176,7 @@ impl Host for ProcessHost {
         // `ExecStartPost=-+/bin/ln -sfn STAMP PATH`
         let stamp = command_line(&text, "ExecStartPost").into_iter().nth(2).unwrap_or_default();
         let prepare = command_line(&text, "ExecStartPre").pop().unwrap_or_else(|| "true".to_owned());
+        // The server inherits the locked file as its standard input, and so holds the lock until it exits.
         let lock = File::create(self.file(unit, "pid"))?;
         lock.lock()?;
         let log = File::options().create(true).append(true).open(self.file(unit, "log"))?;
@@ -187,6 +190,7 @@ impl Host for ProcessHost {
             .stderr(log)
             .process_group(0)
             .spawn()?;
+        // So that a server that stops during this run does not stay a zombie.
         std::thread::spawn(move || child.wait());
         Ok(())
     }

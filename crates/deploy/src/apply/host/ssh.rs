@@ -94,6 +94,7 @@ impl Ssh<'_> {
             };
             text.lines().filter(is_specific).map(str::to_owned).collect()
         };
+        // `ssh -G` prints options for any name, so compare with a name that only `Host *` matches.
         options(name) != options("unconfigured.invalid")
     }
 
@@ -105,7 +106,7 @@ impl Ssh<'_> {
             .permissions(fs::Permissions::from_mode(0o700))
             .tempdir_in("/tmp")
             .map_err(local)?;
-        let options = [
+        let mut options = vec![
             "ControlPersist=no",
             "ConnectTimeout=10",
             "ServerAliveInterval=5",
@@ -114,14 +115,16 @@ impl Ssh<'_> {
             "RemoteCommand=none",
             "LogLevel=INFO",
         ];
-        let options = options.into_iter().chain((!may_prompt).then_some("BatchMode=yes"));
+        if !may_prompt {
+            options.push("BatchMode=yes");
+        }
         // Ctrl-C must not cut the connection in the middle of a switchover. ssh ends when its input does.
         let mut child = Command::new("sh")
             .args(["-c", r#"trap '' INT; exec ssh "$@""#, "sh"])
             .args(self.config_args())
             .args(["-T", "-a", "-x", "-M", "-S"])
             .arg(dir.path().join("control"))
-            .args(options.flat_map(|option| ["-o", option]))
+            .args(options.into_iter().flat_map(|option| ["-o", option]))
             .args(["--", target, REMOTE_COMMAND])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -196,6 +199,7 @@ impl SshHost {
             }
             request.extend(word.iter().chain(&[0]));
         }
+        // Lock before sending, so that each thread reads the reply to its own request.
         let (mut replies, mut line) = (lock(&self.replies), String::new());
         self.send(&request)?;
         let reply = replies.read_line(&mut line).ok().and_then(|_| {

@@ -225,9 +225,8 @@ impl<'s> ClusterComparison<'s> {
             let shard_members = || joined.iter().filter(|member| self.is_in_shard(member.server.node, shard));
             let at_primary =
                 shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
-            let reporter =
-                at_primary.or_else(|| shard_members().next()).or_else(|| joined.first().filter(|_| formed));
-            let Some(reporter) = reporter else { continue };
+            let fallback = if formed { joined.first() } else { None };
+            let Some(reporter) = at_primary.or_else(|| shard_members().next()).or(fallback) else { continue };
             let is_known = primary.is_some();
             let primary = primary.as_deref().unwrap_or_default();
             let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
@@ -318,8 +317,11 @@ impl<'s> ClusterComparison<'s> {
     ) -> Option<(usize, Change)> {
         let info = &member.server.reported.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
+        if !is_down {
+            return None;
+        }
         let id = member.myself.primary_id.as_deref()?;
-        let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
+        let primary = joined.iter().find(|other| other.myself.id == id)?;
         let name = self.node_name(id);
         let difference = self.changed(
             Subject::Role,
@@ -344,7 +346,10 @@ impl<'s> ClusterComparison<'s> {
     /// Reports slots whose move was not finished.
     fn report_open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
-        for open in member.myself.open_slots.iter().filter(|_| member.myself.primary_id.is_none()) {
+        if member.myself.primary_id.is_some() {
+            return;
+        }
+        for open in &member.myself.open_slots {
             let other = self.node_name(&open.peer_id);
             let live = if open.is_migrating {
                 format!("moving to {other}")

@@ -115,7 +115,7 @@ impl<'s> MonitorComparison<'s> {
     fn only_primary(&self) -> Option<&'s Node> {
         let nodes = &self.deployment.nodes;
         let mut primaries = nodes.iter().filter(|node| self.is_primary(node) == Some(true));
-        let primary = primaries.next().filter(|_| primaries.next().is_none())?;
+        let (Some(primary), None) = (primaries.next(), primaries.next()) else { return None };
         let info = &self.server(primary).state()?.info;
         let has_replicas = info.get("connected_slaves").is_some_and(|count| count != "0");
         let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
@@ -361,7 +361,10 @@ impl<'s> MonitorComparison<'s> {
         instance: &KnownInstance,
         check_failed: bool,
     ) -> Option<Change> {
-        let down = down_flags(&instance.flags).filter(|_| !check_failed)?;
+        if check_failed {
+            return None;
+        }
+        let down = down_flags(&instance.flags)?;
         let note = "this sentinel cannot reach it";
         Some(self.changed(part, "up", down).note(note))
     }
@@ -420,12 +423,15 @@ pub(crate) fn monitor_commands(
     let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
     // Settings of the deployment take precedence over the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
-    let auth = sentinel_set.auth.as_ref();
-    if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user")) {
-        commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
-    }
-    if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
-        commands.push(set("auth-pass").password("", &login.password.value));
+    if let Some(login) = &sentinel_set.auth {
+        if !is_overridden("auth-user")
+            && let Some(user) = &login.user
+        {
+            commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+        }
+        if !is_overridden("auth-pass") {
+            commands.push(set("auth-pass").password("", &login.password.value));
+        }
     }
     let facts = |name: &str| directive(sentinel_set.target, name)?.at(sentinel_set.target.versions.first);
     for setting in monitor.settings.list() {

@@ -62,8 +62,12 @@ impl StackComparison {
         }
         let (sources, mut images) = (&self.old.stack.sources, BTreeMap::new());
         for (old, new) in self.old.stack.servers.iter().zip(&self.new.stack.servers) {
-            let Some(target) = new.release.filter(|_| old.release != new.release) else { continue };
+            if old.release == new.release {
+                continue;
+            }
+            let Some(target) = new.release else { continue };
             let tag = old.release.filter(|tag| tag.engine == target.engine);
+            // Servers that get different versions may take their image from the same place in a file.
             let is_shared = self
                 .new
                 .stack
@@ -71,8 +75,10 @@ impl StackComparison {
                 .iter()
                 .filter_map(|server| server.release)
                 .any(|other| other.span == target.span && other.value != target.value);
-            let image =
-                tag.filter(|_| !is_shared).and_then(|tag| retag(sources.slice(tag.span), target.value));
+            let image = match tag {
+                Some(tag) if !is_shared => retag(sources.slice(tag.span), target.value),
+                _ => None,
+            };
             let manual = || {
                 format!(
                     "{}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand",
@@ -101,7 +107,11 @@ impl StackComparison {
 
 /// Digests and suffixes such as `-alpine3.18` or `-debian-12-r4` do not carry over to another version.
 fn retag(image: &str, release: Release) -> Option<String> {
-    let (name, tag) = image.rsplit_once(':').filter(|_| !image.contains(['@', '$']))?;
+    let has_digest_or_variable = image.contains(['@', '$']);
+    if has_digest_or_variable {
+        return None;
+    }
+    let (name, tag) = image.rsplit_once(':')?;
     let suffix = tag.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     matches!(suffix, "" | "-alpine").then(|| format!("{name}:{}{suffix}", release.versions))
 }

@@ -163,14 +163,19 @@ fn redis_cli_command(
     words.extend(["-p".to_owned(), address.port.to_string()]);
     words.extend(login.user.into_iter().flat_map(|user| ["--user".to_owned(), user]));
     words.extend(connection.tls_cli_args.iter().cloned());
-    words.extend(command.password.as_ref().map(|_| "-x".to_owned()));
+    // `-x` reads the last argument from standard input, which keeps the password out of the process list.
+    if command.password.is_some() {
+        words.push("-x".to_owned());
+    }
     let (first, rest) = command.args.split_first()?;
     let names = renamed_commands(node.setting("rename-command"));
     words.push(names.get(&first.to_ascii_lowercase()).unwrap_or(first).clone());
     words.extend_from_slice(rest);
     let words: Option<Vec<_>> = words.iter().map(|word| quote(word).ok()).collect();
     let mut line = words?.join(" ");
-    if let Some(reference) = login.password.as_ref().filter(|_| !command.skip_auth) {
+    if !command.skip_auth
+        && let Some(reference) = &login.password
+    {
         line = format!("REDISCLI_AUTH={} {line}", shell_expansion(reference)?);
     }
     if let Some(PasswordArgument { prefix, reference }) = &command.password {

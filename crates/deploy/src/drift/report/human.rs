@@ -223,7 +223,9 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
         let hint = if !verbose && unlisted.next().is_some() { " (`--verbose` lists all)" } else { "" };
         extras.push(format!("{}{hint}", pluralize(counts.expected_changes, "expected change")));
     }
-    if let Some(baseline) = report.baseline.filter(|_| counts.accepted_differences > 0) {
+    if counts.accepted_differences > 0
+        && let Some(baseline) = report.baseline
+    {
         extras.push(format!(
             "{} accepted in {}",
             pluralize(counts.accepted_differences, "difference"),

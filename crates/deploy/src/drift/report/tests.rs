@@ -165,7 +165,7 @@ impl Fixture {
             .map(|node| NodeReport {
                 node,
                 outcome: self.outcomes.get(node.name().as_str()).cloned().unwrap_or_else(|| Ok(Vec::new())),
-                accepted: self.accepted.iter().filter(|_| node.group_dir() == "queue").cloned().collect(),
+                accepted: if node.group_dir() == "queue" { self.accepted.clone() } else { Vec::new() },
             })
             .collect();
         let password = PasswordSource::Spec(SecretRef::Env("CATALOG_PASSWORD".to_owned()));

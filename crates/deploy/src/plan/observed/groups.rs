@@ -1,4 +1,4 @@
-//! Relates the servers of a deployment to each other: who replicates from whom, and what peers and sentinels see.
+//! Relates the servers of a deployment to each other: their roles, and what peers and sentinels see.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,9 @@ use cachewright_render::NodeLayout;
 
 use super::{Observed, UnitState, address, has_flag};
 use crate::change::NodeReport;
-use crate::plan::group::{ClusterState, Group, Link, Member, PeerView, Role, SentinelView, Status, Watcher};
+use crate::plan::group::{
+    ClusterState, Group, Link, Member, OpenSlot, PeerView, Role, SentinelView, Status, Watcher,
+};
 use crate::plan::step::{Blocker, Operation, Step};
 use crate::plan::work::saves_data;
 use crate::plan::{Goal, plan};
@@ -36,6 +38,7 @@ pub(crate) fn for_drift<'m>(
         .filter(|node| !answered.contains(&node.name()) || node.platform() != Platform::Hosts)
         .map(|node| node.group_dir())
         .collect();
+    // The plan of a deployment also depends on what its sentinels see.
     let is_unwatched =
         |name: &&String| Group::monitor(model, name).is_some_and(|(set, _)| unknown.contains(&set));
     let unwatched: Vec<String> = model
@@ -46,6 +49,7 @@ pub(crate) fn for_drift<'m>(
         .cloned()
         .collect();
     unknown.extend(unwatched);
+
     let known = states.iter().zip(reports).filter(|((node, _), _)| !unknown.contains(&node.group_dir()));
     let all: Vec<Observed<'_>> = known
         .map(|((node, state), report)| {
@@ -118,6 +122,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_selected: server.is_selected,
             has_unit: host.is_some(),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
+            // `INFO` has this field in the versions that have `FAILOVER`.
             can_hand_over: server.field("master_failover_state").is_some() || server.server().is_none(),
             data: server.data(),
             ..server.node.as_ref().map(Member::declared).unwrap_or_default()
@@ -132,6 +137,8 @@ impl<'a, 'm> Servers<'a, 'm> {
             member.data.survives_restart =
                 keeps_dir && saves_data(node) && (server.saves_data() || member.work.changes_persistence());
         }
+
+        // A server that does not answer will start with the role in its working file.
         let saved = host.and_then(|host| host.saved_primary.clone());
         let upstream = if server.server().is_some() { server.upstream() } else { saved.clone() };
         member.has_unsaved_role = server.node.is_some()
@@ -151,6 +158,8 @@ impl<'a, 'm> Servers<'a, 'm> {
                 && other.upstream().is_none()
                 && other.field("master_replid") == server.field("master_replid")
         };
+        // It may know its primary by an address that we do not. A connected replica has the replication ID of
+        // its primary.
         let primary = self.at(upstream).or_else(|| self.0.iter().copied().find(has_same_history));
         // A replica that announces nothing is listed with the address that its connection comes from.
         let rank = |fields: &InfoFields| {
@@ -167,6 +176,8 @@ impl<'a, 'm> Servers<'a, 'm> {
             fields.get("state").is_some_and(|state| state == "online")
                 && lag.is_some_and(|lag: u64| lag <= MAX_LAG_SECONDS)
         };
+        // After a network failure, a replica reports `up` until `repl-timeout`. So its primary must agree,
+        // unless that did not answer.
         let link = match &listed {
             Some(fields) if is_up && is_current(fields) => Link::Up,
             None if is_up && primary.is_some_and(|primary| primary.server().is_none()) => Link::Up,
@@ -190,6 +201,8 @@ impl<'a, 'm> Servers<'a, 'm> {
                 view.iter().find(|node| node.has_flag("myself") && known.contains_key(node.id.as_str()))
             })
             .collect();
+
+        // Each remaining node is a server that did not answer, or else becomes a new member.
         for node in known.into_values() {
             if lines.iter().flatten().any(|line| line.id == node.id) {
                 continue;
@@ -210,16 +223,19 @@ impl<'a, 'm> Servers<'a, 'm> {
                 lines.len() - 1
             });
             lines[index] = Some(node);
+            // Without a unit to look at, only the cluster can say that it is down.
             if !is_reachable(node) && !group.members[index].is_declared && !group.members[index].has_unit {
                 group.members[index].status = Status::Stopped;
             }
         }
+
         let names: BTreeMap<String, String> = lines
             .iter()
             .zip(&group.members)
             .filter_map(|(line, member)| Some((line.as_ref()?.id.clone(), member.name.clone())))
             .collect();
         for (index, member) in group.members.iter_mut().enumerate() {
+            // A cluster node saves its role in `nodes.conf` by itself.
             member.has_unsaved_role = false;
             let Some(line) = lines[index] else { continue };
             let link = if let Role::Replica { link, .. } = member.role { link } else { Link::Down };
@@ -236,7 +252,11 @@ impl<'a, 'm> Servers<'a, 'm> {
                 open_slots: line
                     .open_slots
                     .iter()
-                    .map(|open| (open.slot, open.is_migrating, names.get(&open.peer_id).cloned()))
+                    .map(|open| OpenSlot {
+                        slot: open.slot,
+                        is_migrating: open.is_migrating,
+                        peer: names.get(&open.peer_id).cloned(),
+                    })
                     .collect(),
                 view: views
                     .get(index)
@@ -297,6 +317,7 @@ fn peer_view(node: &ClusterNode) -> PeerView {
     PeerView {
         primary_id: node.primary_id.clone(),
         slots: Slots(node.slots.clone()),
+        // A replica is listed with the epoch of its primary.
         epoch: if node.primary_id.is_none() { node.epoch } else { 0 },
         is_reachable: is_reachable(node),
     }

@@ -130,6 +130,7 @@ impl<'m> Observed<'m> {
     pub(crate) fn cluster_nodes(&self) -> Vec<ClusterNode> {
         let text = self.server().and_then(|server| server.cluster_nodes.as_ref()?.as_ref().ok());
         let mut nodes = text.and_then(|text| cluster_nodes(text)).unwrap_or_default();
+        // Until the handshake is done, a node is listed under a random ID.
         nodes.retain(|node| !node.has_flag("handshake"));
         nodes
     }
@@ -162,6 +163,7 @@ impl<'m> Observed<'m> {
                 // A memcached that only speaks the binary protocol.
                 (cachewright_live::Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
                 (cachewright_live::Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
+                // A closed port alone is no proof: it may be the network. The unit must be stopped too.
                 (_, Some(UnitState::Stopped)) if error.kind() == ErrorKind::Unreachable => Status::Stopped,
                 _ => Status::Unresponsive(error.to_string()),
             },
@@ -188,6 +190,8 @@ impl<'m> Observed<'m> {
         let failed = |name| self.field(name) == Some("err");
         let history = ["master_replid", "master_replid2"].into_iter().filter_map(|name| self.field(name));
         Data {
+            // `INFO keyspace` lists only databases with keys, and `curr_items` is from memcached. For a
+            // server that does not answer, only its files are left to go by.
             has_keys: fields().any(|(name, _)| is_database(name))
                 || self.number("curr_items") > 0
                 || self.state.info_fields().is_none()
@@ -216,6 +220,7 @@ impl<'m> Observed<'m> {
                     || matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas())),
             ..Circumstances::default()
         };
+        // The spec may name only a minor version. The installed binary also shows a new patch release.
         let wanted =
             self.on_host.as_ref().and_then(|host| host.binary).unwrap_or_else(|| node.target().release());
         if let Some(identity) = self.state.identity().filter(|identity| identity.fork.is_none())
@@ -230,6 +235,7 @@ impl<'m> Observed<'m> {
             known.lacks_open_files = host.open_files_limit.is_some_and(|limit| limit < client_files(node));
             match (host.unit, &host.foreign_unit) {
                 _ if *status != Status::Running => {}
+                // It answers although our unit is stopped, so another process has its port.
                 (UnitState::Stopped, Some(unit)) => known.restart.push(RestartReason::Takeover(unit.clone())),
                 (UnitState::Stopped, None) => blockers.push(Blocker::UnmanagedProcess),
                 _ if host.has_old_stamp => known.restart.push(RestartReason::Startup),
@@ -238,11 +244,13 @@ impl<'m> Observed<'m> {
             }
         }
         if let Some(server) = self.server() {
-            blockers.extend(
-                server.settings.is_err().then(|| Blocker::Unreadable(Subject::Setting("*".to_owned()))),
-            );
-            blockers
-                .extend(server.users.is_err().then(|| Blocker::Unreadable(Subject::User("*".to_owned()))));
+            // What cannot be read cannot be compared, and must not count as matching the spec.
+            if server.settings.is_err() {
+                blockers.push(Blocker::Unreadable(Subject::Setting("*".to_owned())));
+            }
+            if server.users.is_err() {
+                blockers.push(Blocker::Unreadable(Subject::User("*".to_owned())));
+            }
         }
         let mut work = Work::new(model, node, &self.changes, known);
         work.needs_install = self.on_host.as_ref().is_some_and(|host| host.needs_install);
