@@ -136,10 +136,10 @@ fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
         role: if primary == position { LiveRole::Primary } else { LiveRole::Replica },
         follows: (primary != position).then(|| index - position + primary),
         shard: shard.map(|shard| shard.id.0),
-        detail: shard
-            .filter(|_| primary == position)
-            .map(|shard| format!("slots {}", shard.slots))
-            .unwrap_or_default(),
+        detail: match shard {
+            Some(shard) if primary == position => format!("slots {}", shard.slots),
+            _ => String::new(),
+        },
         ..base
     }
 }

@@ -83,7 +83,9 @@ fn tables(model: &Model, nodes: &[MeasuredNode<'_>]) -> String {
                 format_bytes(tally.bytes / tally.keys),
                 100.0 * tally.expiring / tally.keys
             );
-            let Some(key) = key.filter(|_| tally.main_type() != KeyType::Module) else {
+            // A keyspace cannot declare the type of an unknown module.
+            let key = if tally.main_type() == KeyType::Module { None } else { key };
+            let Some(key) = key else {
                 let _ = writeln!(
                     text,
                     " Could not propose a keyspace for `{}`.",

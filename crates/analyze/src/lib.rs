@@ -1,5 +1,35 @@
-//! Evaluates measurements of running servers: metrics, problems, recommendations and hit rate predictions. It does not
-//! query servers (`pipeline::measure` does) or print.
+//! Measures running servers and evaluates the results: metrics, problems, recommendations, memory by key
+//! pattern, and the hit rate with more or less memory.
+//!
+//! The clients are in `cachewright-live`, the rules for configurations in `cachewright-lint`, and the
+//! comparison with a spec in `cachewright-deploy`. Reports are returned as text; only the binary prints.
+//!
+//! # From servers to a report
+//!
+//! 1. [`measure`] takes two readings of each server, and samples keys in between, when [`sampling`] says so.
+//!    All queries go through it. The result is a [`MeasuredNode`] for each server.
+//! 2. [`analyze`] turns these into one [`Analysis`] for each deployment, with a [`NodeAnalysis`] for each
+//!    node. It runs the `rules`, computes `metrics`, sums up memory (`usage`, `patterns`), and predicts the
+//!    hit rate (`hit_rate`, `replay`). `suggestions` withholds advice that `check` would report.
+//! 3. [`report`] formats the result.
+//!
+//! [`graph`] draws the topology. [`keyspaces`] proposes keyspaces from sampled keys, and [`design`] from a
+//! use case in `schemas/designs.toml`.
+//!
+//! A new rule needs a page in `docs/rules/`, a file in `rules/`, and that file's `mod` line. Its `rule!`
+//! macro registers it, so there is no list.
+//!
+//! # Example
+//!
+//! A keyspace for 100,000 sessions, which needs no server:
+//!
+//! ```
+//! let release = "7.2".parse().unwrap();
+//! let table = cachewright_analyze::design::proposal("session", ("main", release), 100_000, None).unwrap();
+//!
+//! assert!(table.contains("[keyspaces.session]"));
+//! assert!(table.contains("entries = 100000"));
+//! ```
 
 #![allow(clippy::cast_precision_loss, reason = "counts of keys and nodes are far below 2^53")]
 
@@ -97,7 +127,9 @@ pub fn analyze<'a>(
     model: Option<&'a Model>,
     today: Date,
 ) -> Vec<Analysis<'a>> {
-    let sizings = model.filter(|_| nodes.iter().any(|node| node.key_usage.is_some())).map(estimate);
+    // The estimates are only shown next to measured keys.
+    let has_key_usage = nodes.iter().any(|node| node.key_usage.is_some());
+    let sizings = if has_key_usage { model.map(estimate) } else { None };
     let keyspaces = sizings.iter().flatten().flat_map(|sizing| &sizing.keyspaces);
     let declared: Vec<_> = keyspaces.map(|size| (size.keyspace.name.as_str(), size.total())).collect();
     let analysis = |group: &'a [MeasuredNode<'a>]| {

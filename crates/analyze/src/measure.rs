@@ -106,6 +106,7 @@ pub fn measure<'m>(
     });
     let mut measurement =
         Measurement { endpoints, options, nodes: nodes.collect(), failed_at: vec![None; endpoints.len()] };
+
     let tracks_hot_keys = |node: &MeasuredNode<'_>| {
         options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
     };
@@ -114,6 +115,7 @@ pub fn measure<'m>(
     }) {
         measurement.nodes[index].hot_keys = started.map(|()| Vec::new());
     }
+
     let start = Instant::now();
     while let Some(remaining) = options.duration.checked_sub(start.elapsed()) {
         // If little time remains, keys are only sampled after the last reading, so that the sampling commands do not
@@ -124,6 +126,7 @@ pub fn measure<'m>(
         sleep(remaining.min(TICK));
         on_tick();
     }
+
     for (index, reading) in measurement.query(
         |node| node.error().is_none(),
         async |server, _| cachewright_live::read(server, timeouts).await,
@@ -199,8 +202,8 @@ async fn read_keys<T>(
     let read_from = async |index: usize| {
         read(&endpoints[index].connect_options.clone()?, nodes[index].server().ok_or(Error::Timeout)?).await
     };
-    if let Some(replica) =
-        nodes.iter().position(|node| prefers_replica && node.replicates_from(&nodes[index]))
+    if prefers_replica
+        && let Some(replica) = nodes.iter().position(|node| node.replicates_from(&nodes[index]))
         && let Ok(result) = read_from(replica).await
     {
         return Ok(result);

@@ -36,20 +36,19 @@ impl Metrics {
         // memcached finds expired items when they are read, reused or crawled.
         let reclaimed =
             ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate_per_second(name));
+        let (mut evictions_per_second, mut expirations_per_second) = (None, None);
+        if has_keys {
+            evictions_per_second = node.rate_per_second("evicted_keys").or(node.rate_per_second("evictions"));
+            expirations_per_second = node.rate_per_second("expired_keys").or(reclaimed.sum());
+        }
         Metrics {
             recent_hits_and_misses: node.counter_delta(hits).zip(node.counter_delta(misses)),
             total_hits_and_misses: hits(&node.last_reading).zip(misses(&node.last_reading)),
             ops_per_second: node
                 .counter_delta(commands_processed)
                 .map(|count| count / node.elapsed_seconds()),
-            evictions_per_second: node
-                .rate_per_second("evicted_keys")
-                .or(node.rate_per_second("evictions"))
-                .filter(|_| has_keys),
-            expirations_per_second: node
-                .rate_per_second("expired_keys")
-                .or(reclaimed.sum())
-                .filter(|_| has_keys),
+            evictions_per_second,
+            expirations_per_second,
             used_memory: node.info_number("used_memory").or(node.info_number("bytes")),
             peak_memory: node.info_number("used_memory_peak"),
             memory_limit: node

@@ -100,7 +100,8 @@ impl MeasuredNode<'_> {
     pub(crate) fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
         let all = match &self.last_reading.state {
             NodeState::Server(state) => vec![
-                ("config|get", state.settings.as_ref().err().filter(|_| !self.is_managed())),
+                // Managed services block CONFIG, and no permission would change that.
+                ("config|get", if self.is_managed() { None } else { state.settings.as_ref().err() }),
                 ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
                 ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
             ],

@@ -67,6 +67,7 @@ impl Patterns {
             }
             node = node.children.get_mut(&part).expect("it was just inserted");
             node.count += 1;
+            // Beyond `MAX_NODES`, parameters still add nodes. This limit stops those from adding depth too.
             if self.nodes >= 2 * MAX_NODES {
                 break;
             }
@@ -79,7 +80,9 @@ impl Patterns {
         let (mut all, mut stack) = (Vec::new(), vec![(String::new(), &self.root)]);
         while let Some((pattern, node)) = stack.pop() {
             stack.extend(node.children.iter().map(|(part, child)| (format!("{pattern}{part}"), child)));
-            all.extend((node.tally.keys > 0.0).then(|| (with_constants(&pattern, &node.tally), &node.tally)));
+            if node.tally.keys > 0.0 {
+                all.push((with_constants(&pattern, &node.tally), &node.tally));
+            }
         }
         all
     }
@@ -118,11 +121,21 @@ impl Node {
 
 /// Restores the first parts of a pattern if they are the same in all its keys, such as the version in Django's `:1:`.
 fn with_constants(pattern: &str, tally: &Tally) -> String {
-    let prefix =
-        tally.common_prefix.as_deref().filter(|_| tally.keys >= MIN_KEYS_OF_PATTERN).unwrap_or_default();
+    // A few keys can share a prefix by chance.
+    if tally.keys < MIN_KEYS_OF_PATTERN {
+        return pattern.to_owned();
+    }
+    let prefix = tally.common_prefix.as_deref().unwrap_or_default();
+    // Only a part that ends with a separator is complete, in the prefix as in the pattern.
     let mut constants = prefix.split_inclusive(SEPARATORS).filter(|part| part.ends_with(SEPARATORS));
-    let restore = |part| constants.next().filter(|_| str::ends_with(part, SEPARATORS)).unwrap_or(part);
-    pattern.split_inclusive(SEPARATORS).map(restore).collect()
+    let mut restored = String::new();
+    for part in pattern.split_inclusive(SEPARATORS) {
+        match constants.next() {
+            Some(constant) if part.ends_with(SEPARATORS) => restored.push_str(constant),
+            _ => restored.push_str(part),
+        }
+    }
+    restored
 }
 
 fn split_separator(part: &str) -> (&str, &str) {

@@ -26,6 +26,7 @@ pub(super) fn replay(samples: &[KeySample], capacity_factor: f64, policy: Evicti
         entries: Vec::new(),
         indexes: HashMap::new(),
         eviction_pool: Vec::new(),
+        // A fixed seed, so that the same samples give the same prediction.
         random: fastrand::Rng::with_seed(1),
     };
     let mut lifetimes: HashMap<u64, f64> = HashMap::new();
@@ -37,6 +38,7 @@ pub(super) fn replay(samples: &[KeySample], capacity_factor: f64, policy: Evicti
         for id in expired.collect::<Vec<_>>() {
             cache.remove(id);
         }
+        // The idle time shows whether a key was used since the previous sample. Replay those, oldest first.
         let mut read: Vec<&SampledKey> =
             sample.keys.iter().filter(|key| now - key.idle_time_or_frequency > previous_time).collect();
         read.sort_by(|a, b| b.idle_time_or_frequency.total_cmp(&a.idle_time_or_frequency));
@@ -106,6 +108,7 @@ impl SimulatedCache {
     }
 
     fn evict(&mut self, now: f64) {
+        // Like the server, pick the best of a few random keys and of earlier candidates, not the best of all.
         for _ in 0..EVICTION_SAMPLES {
             let id = self.entries[self.random.usize(..self.entries.len())].id;
             if !self.eviction_pool.contains(&id) {

@@ -57,6 +57,7 @@ fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today
     {
         node.overrides.set(setting.clone());
     }
+    // Findings that the spec already has are no reason against the setting.
     let known: BTreeSet<_> =
         findings(model, today).into_iter().map(|finding| (finding.rule, finding.owner)).collect();
     let new = findings(&changed, today)

@@ -162,6 +162,7 @@ impl<'m> KeyCounter<'m> {
         let databases = node.databases();
         let in_first = databases.iter().find(|database| database.0 == 0).map_or(0.0, |database| database.1);
         let total_keys = node.total_and_expiring_keys().0;
+        // A sample whose scan reached the end has all keys of database 0, and must not be extrapolated.
         let has_first =
             is_full || node.samples.iter().flatten().any(|sample| sample.end_position == u64::MAX);
         let tables = node.server().map_or(0.0, |state| {

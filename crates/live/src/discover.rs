@@ -27,6 +27,7 @@ pub fn detect_and_observe(
             let state = observe_memcached(server, without_napi_ids, timeouts).await?;
             return Ok(NodeState::Memcached(Box::new(state)));
         }
+        // The first reply shows the version and the mode, which decide what the second query must ask for.
         let first = observe_server(server, &[], false, timeouts).await?;
         if first.identity.is_sentinel {
             return observe_sentinel_without_spec(server, timeouts).await;
@@ -60,11 +61,13 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     let _ = connection.block_on(async |connection| {
         let reply = log_in_and_query(connection, server, &[Request::HelloSubscribers]).await?.pop();
         let count = reply.and_then(|reply| ::redis::from_redis_value::<(String, usize)>(reply.ok()?).ok());
+        // Each sentinel subscribes to the channel, so the number of subscribers says how many to wait for.
         let Some((_, count @ 1..)) = count else { return Ok(()) };
         connection.send(&::redis::cmd("SUBSCRIBE").arg(HELLO_CHANNEL).get_packed_command()).await;
         let listen = async {
             while found.len() < count {
                 let line = connection.read_line().await?;
+                // A hello message has eight fields, and starts with the address of its sentinel.
                 if let [host, port, _, _, _, _, _, _] = line.split(',').collect::<Vec<_>>()[..]
                     && let Ok(port) = port.parse()
                     && !found.iter().any(|known| known.host == host && known.port == port)

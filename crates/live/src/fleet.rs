@@ -98,7 +98,10 @@ pub struct LoginOverride {
 
 impl LoginOverride {
     pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Sensitive<Vec<u8>>> {
-        self.password.as_ref().filter(|_| self.for_sentinels || !matches!(node, AnyNode::Sentinel(..)))
+        if matches!(node, AnyNode::Sentinel(..)) && !self.for_sentinels {
+            return None;
+        }
+        self.password.as_ref()
     }
 
     pub fn is_complete(&self) -> bool {

@@ -103,6 +103,7 @@ pub async fn sample(
             previous.is_some_and(|previous| previous.keys.len().abs_diff(seen.len()) < 2 * BATCH_SIZE);
         let scan = format!("SCAN {cursor} COUNT {}", if is_near_end { FINAL_BATCH_SIZE } else { BATCH_SIZE });
         let (next, mut names): (u64, Vec<Vec<u8>>) = session.query_one(&scan).await?;
+        // `COUNT` is only a hint, and SCAN can return a key more than once.
         names.truncate(SAMPLE_SIZE);
         names.retain(|name| seen.insert(hash_key_name(name)));
         sample.keys.append(&mut session.describe(&names, details).await?);
@@ -112,6 +113,7 @@ pub async fn sample(
             None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > timeouts.reply / 2 => {
                 return Ok(sample);
             }
+            // Later samples end where the first did, so that they see the same keys and can be compared.
             Some(previous) if sample.end_position >= previous.end_position => {
                 return Ok(KeySample { end_position: previous.end_position, ..sample });
             }

@@ -1,5 +1,44 @@
-//! Connects to running servers and reads their state. It does not interpret that state (`change` and `analyze` do), and
-//! never changes a server on its own.
+//! Clients for running servers: Redis, Valkey, Sentinel, memcached and the Redis Cloud API.
+//!
+//! This crate connects, logs in and parses replies. It does not evaluate them: `cachewright-deploy` compares
+//! them with a spec, and `cachewright-analyze` looks for problems. Observing a server never changes it. Only
+//! [`learn`], [`start_hot_key_tracking`] and the commands that a caller sends through a client can.
+//!
+//! # Reading a server
+//!
+//! [`observe`] queries the nodes of a model concurrently, with the logins and TLS options from
+//! [`FleetAccess`]. Each gives a [`NodeState`]: a [`ServerState`], a [`SentinelState`], a [`MemcachedState`],
+//! or the [`Error`] that kept it from being read. If only one request fails, its field holds a
+//! [`RequestError`], so that "unknown" is never mistaken for "empty". [`detect_and_observe`] does the same
+//! for a server that is known only by its [`ConnectOptions`].
+//!
+//! [`Request`] lists the read-only commands for this. A server is not trusted: replies are limited in time
+//! and size, and passwords are removed from its errors.
+//!
+//! # Modules
+//!
+//! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
+//! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it.
+//! - `server_state`, `sentinel`, [`memcached`], `identity`, `cluster_nodes`, `refusals`: the parsed replies.
+//! - `discover`: servers without a spec, and their peers.
+//! - `reading`, `keys`: counters and key samples, for `analyze`.
+//! - [`redis::RedisClient`]: a synchronous client, for `apply` and `learn`.
+//! - [`redis_cloud`]: the REST API.
+//! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
+//! - [`advice`]: what to do about a node that could not be checked.
+//!
+//! # Example
+//!
+//! Parsing a reply to `CLUSTER NODES`:
+//!
+//! ```
+//! let reply = "07c37dfe 10.0.1.11:7000@17000 myself,master - 0 0 1 connected 0-8191 [42->-e7d1eecc]";
+//! let nodes = cachewright_live::cluster_nodes(reply).unwrap();
+//!
+//! assert_eq!((nodes[0].host.as_str(), nodes[0].port), ("10.0.1.11", 7000));
+//! assert!(nodes[0].has_flag("myself"));
+//! assert_eq!(nodes[0].open_slots[0].slot, 42);
+//! ```
 
 pub mod advice;
 mod blocking;

@@ -83,8 +83,10 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
     if from_cli.is_some_and(LoginOverride::is_complete) {
         return LoginSource { user, password: PasswordSource::Override };
     }
-    let admin = deployment.admin().filter(|_| access.as_admin).map(|admin| admin.name.value.clone());
-    let user = user.or(admin);
+    let user = match user {
+        None if access.as_admin => deployment.admin().map(|admin| admin.name.value.clone()),
+        user => user,
+    };
     if let (None, Some(observer)) = (&user, &deployment.observer) {
         return LoginSource::from_observer(observer, access);
     }
@@ -105,13 +107,13 @@ fn sentinel_login(
     if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.is_complete()) {
         // Sentinels of 6.0 have a password, but no users.
         let target = &sentinel_set.target;
-        let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
-        let user = from_cli.user.clone().filter(|_| users);
+        let has_users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
+        let user = if has_users { from_cli.user.clone() } else { None };
         return Some(LoginSource { user, password: PasswordSource::Override });
     }
     let use_default_user =
         access.as_admin || from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
-    if let Some(observer) = sentinel_set.observer.as_ref().filter(|_| !use_default_user) {
+    if !use_default_user && let Some(observer) = &sentinel_set.observer {
         return Some(LoginSource::from_observer(observer, access));
     }
     let reference = secret(sentinel_set.setting(sentinel, "requirepass"))?;
@@ -122,7 +124,9 @@ fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Op
     let user = deployment.users.iter().find(|user| user.name.value == name);
     match user.and_then(User::plain_password) {
         Some(password) => Some(password),
-        None => secret(deployment.setting(node, "requirepass").filter(|_| name == DEFAULT_USER)),
+        // `requirepass` is the password of the default user, and of no other.
+        None if name == DEFAULT_USER => secret(deployment.setting(node, "requirepass")),
+        None => None,
     }
 }
 

@@ -150,6 +150,7 @@ impl ConnectOptions {
     }
 
     /// The same options for another server.
+    #[must_use]
     pub fn at(&self, host: &str, port: u16) -> Self {
         let tls = self.tls.clone().map(|tls| tls.renamed(&self.address.host, host));
         ConnectOptions {

@@ -26,6 +26,7 @@ pub async fn read(server: &ConnectOptions, timeouts: Timeouts) -> Result<Reading
         return Ok(NodeState::Memcached(Box::new(memcached::read_counters(server, timeouts).await?)).into());
     }
     let mut replies = query(server, &[Request::InfoAll, Request::ConfigGetAll], timeouts).await?;
+    // Rates are computed from this time, so it must not include the further queries below.
     let taken_at = Instant::now();
     let (identity, info) = identify(replies.next_info_fields())?;
     if identity.is_sentinel {

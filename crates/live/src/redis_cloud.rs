@@ -38,7 +38,6 @@ pub struct Account {
 /// Pro and Essentials have different fields.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[expect(clippy::struct_field_names, reason = "the API names them")]
 pub struct Database {
     #[serde(skip)]
     pub subscription_id: i64,
@@ -150,9 +149,11 @@ impl CloudClient {
             .provider(TlsProvider::Rustls)
             .unversioned_rustls_crypto_provider(super::crypto_provider())
             .root_certs(RootCerts::from(roots.iter().map(|root| Certificate::from_der(root).to_owned())));
+        // A local address may use plain HTTP, and a proxy would then see the keys.
+        let proxy = if is_local { None } else { ureq::Proxy::try_from_env() };
         let config = ureq::Agent::config_builder()
             .tls_config(tls.build())
-            .proxy(ureq::Proxy::try_from_env().filter(|_| !is_local))
+            .proxy(proxy)
             .timeout_global(Some(timeout))
             // A redirect would take the keys along.
             .max_redirects(0)
@@ -223,11 +224,8 @@ impl CloudClient {
             let is_retried =
                 |seconds: &u64| is_limited || status.is_server_error() && *seconds <= MAX_ERROR_WAIT_SECONDS;
             if let Some(seconds) = waits.next().filter(is_retried) {
-                let asked = response
-                    .headers()
-                    .get("retry-after")
-                    .filter(|_| is_limited)
-                    .and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+                let retry_after = if is_limited { response.headers().get("retry-after") } else { None };
+                let asked = retry_after.and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
                 std::thread::sleep(Duration::from_secs(
                     asked.unwrap_or(seconds).min(MAX_RETRY_AFTER_SECONDS),
                 ));

@@ -21,7 +21,7 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
     let mut page = TerminalText::new(options);
     let problems = write_diagnostics(report, &mut page, true);
     for ((error, help), nodes) in group_nodes_by(report, |analysis| {
-        error_and_advice(analysis.node).filter(|_| analysis.diagnostics.is_empty())
+        if analysis.diagnostics.is_empty() { error_and_advice(analysis.node) } else { None }
     }) {
         write_finding(
             &mut page,

@@ -20,8 +20,12 @@ pub(super) fn write(analysis: &Analysis<'_>, usage: &KeyUsage<'_>, page: &mut Te
         let (size, bar) = bytes.map_or(("MEMORY".to_owned(), String::new()), |bytes| {
             (format_bytes(bytes), bar(bytes / usage.used_memory))
         });
-        let cells = [name, key_type, keys, ttl, &size].into_iter();
-        table.row(cells.chain(has_keyspaces.then_some(declared)).chain([bar.as_str()]));
+        let mut cells = vec![name, key_type, keys, ttl, &size];
+        if has_keyspaces {
+            cells.push(declared);
+        }
+        cells.push(&bar);
+        table.row(cells);
     };
     add(["PATTERN", "TYPE", "KEYS", "TTL", "DECLARED"], None);
     let is_shown = |(index, row): &(usize, &UsageRow<'_>)| *index < MAX_PATTERNS || row.keyspace.is_some();

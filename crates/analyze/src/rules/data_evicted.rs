@@ -11,7 +11,10 @@ rule!("data-evicted", group: Health, level: Error, category: "memory");
 const FULL: f64 = 0.9;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let purpose = node.deployment()?.spec.purpose.filter(|_| !node.is_cache())?;
+    if node.is_cache() {
+        return None;
+    }
+    let purpose = node.deployment()?.spec.purpose?;
     let evicted = node.info_number("evicted_keys").filter(|keys| *keys > 0.0)?;
     let is_full = node.used_and_max_memory().is_some_and(|(used, limit)| used > FULL * limit);
     (node.has_grown("evicted_keys") || is_full && node.can_evict()).then(|| {

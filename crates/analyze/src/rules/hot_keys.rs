@@ -20,14 +20,18 @@ const HOT_MEDIAN_MULTIPLE: f64 = 4.0;
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "keep it in the application's memory for a moment, or read it from replicas";
     let is_busy = node.counter_delta(commands_processed).is_some_and(|commands| commands >= MIN_COMMANDS);
-    if let Some((name, share)) =
-        node.hot_keys.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
+    if is_busy
+        && let Some((name, share)) = node.hot_keys.iter().flatten().find(|(_, share)| *share >= HOT_CPU_SHARE)
     {
         let title = format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share);
         return Some(node.diagnostic(RULE, title).help(help));
     }
-    let mut keys: Vec<_> =
-        node.sampled_keys().iter().filter(|_| node.eviction_policy().ends_with("lfu")).collect();
+
+    // Under any other policy, the samples have idle times instead of access counters.
+    if !node.eviction_policy().ends_with("lfu") {
+        return None;
+    }
+    let mut keys: Vec<_> = node.sampled_keys().iter().collect();
     keys.sort_by(|a, b| a.idle_time_or_frequency.total_cmp(&b.idle_time_or_frequency));
     let (hottest, median) = (keys.last()?, keys[(keys.len() - 1) / 2].idle_time_or_frequency);
     (hottest.idle_time_or_frequency >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {

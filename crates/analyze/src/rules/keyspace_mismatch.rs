@@ -19,8 +19,10 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let mut mismatches = Vec::new();
     for (keyspace, tally) in usage.rows.iter().filter_map(|row| Some((row.keyspace?, &row.tally))) {
         let (name, permanent) = (&keyspace.name.value, (tally.keys - tally.expiring).round());
-        if let Some(ttl) =
-            keyspace.spec.ttl.filter(|_| permanent > (MAX_RACING_KEYS * keys_per_counted).ceil())
+        // The tally is extrapolated from the sample, so the tolerance must be too.
+        let tolerated = (MAX_RACING_KEYS * keys_per_counted).ceil();
+        if permanent > tolerated
+            && let Some(ttl) = keyspace.spec.ttl
         {
             mismatches.push((ttl.span, format!("{about}{permanent} keys of `{name}` have no TTL")));
         }

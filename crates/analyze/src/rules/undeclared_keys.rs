@@ -14,7 +14,11 @@ const MIN_FRACTION: f64 = 0.01;
 const MAX_NAMED: usize = 3;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let usage = node.key_usage.as_ref().filter(|_| !node.keyspaces.is_empty())?;
+    // Keyspaces are optional. Without any, every key would be reported.
+    if node.keyspaces.is_empty() {
+        return None;
+    }
+    let usage = node.key_usage.as_ref()?;
     let undeclared = || usage.rows.iter().filter(|row| row.keyspace.is_none());
     let bytes: f64 = undeclared().map(|row| row.tally.bytes).sum();
     (bytes >= MIN_BYTES.max(MIN_FRACTION * usage.key_bytes())).then(|| {

@@ -42,7 +42,9 @@ fn parse_setting(setting: &Value) -> Option<(String, FactTable)> {
     for (flag, name, value) in
         [("immutable", "runtime", false), ("protected", "protected", true), ("sensitive", "secret", true)]
     {
-        fields.extend(flags.contains(&flag).then(|| (name.to_owned(), value.into())));
+        if flags.contains(&flag) {
+            fields.insert(name.to_owned(), value.into());
+        }
     }
     Some((text(field("name")?)?.to_owned(), fields))
 }

@@ -43,8 +43,12 @@ impl SettingsLearner<'_> {
         // Some versions accept any name in a file, because a module may define it.
         let rejects_unknown_names =
             config_file::probe(binary, "no-such-setting", "x")? == ProbeResult::Unknown;
-        for (name, facts) in self.all_names_and_aliases().into_iter().filter(|_| rejects_unknown_names) {
-            if !names.contains_key(name) && !is_statement(facts) {
+        if rejects_unknown_names {
+            // `CONFIG GET` does not show every setting, so try the other known names in a file.
+            for (name, facts) in self.all_names_and_aliases() {
+                if names.contains_key(name) || is_statement(facts) {
+                    continue;
+                }
                 let takes_two_args =
                     matches!(facts.kind, ValueKind::Special(SpecialSyntax::Replicaof { .. }));
                 let value = if takes_two_args { "no one" } else { "x" };
@@ -143,7 +147,9 @@ impl SettingsLearner<'_> {
             for other in names_and_aliases(directive).into_keys().filter(|other| *other != name) {
                 let is_known = names.remove(other).is_some()
                     || (facts.shown == ConfigGetVisibility::ByAlias && !rejects_unknown_names);
-                aliases.extend(is_known.then_some(other));
+                if is_known {
+                    aliases.push(other);
+                }
                 aliases_differ |=
                     self.report.record_if_different(Aspect::Names, other, facts.has_name(other), is_known);
             }
@@ -154,7 +160,9 @@ impl SettingsLearner<'_> {
             let differs = self.report.record_if_different(Aspect::Names, name, Some(shown), found_shown);
             match found {
                 Some((shown, value)) if shown != ConfigGetVisibility::Never => {
-                    fields.extend(differs.then(|| ("shown".to_owned(), json!(shown))));
+                    if differs {
+                        fields.insert("shown".to_owned(), json!(shown));
+                    }
                     let known = Some((directive, facts));
                     settings.push(ProbedSetting {
                         name: name.to_owned(),
@@ -208,7 +216,9 @@ impl SettingsLearner<'_> {
             facts.map_or((true, false), |facts| (facts.runtime && !facts.protected, facts.protected));
         if self.report.record_if_different(Aspect::Runtime, name, expected, (runtime, protected)) {
             fields.insert("runtime".to_owned(), runtime.into());
-            fields.extend((protected != expected.1).then(|| ("protected".to_owned(), protected.into())));
+            if protected != expected.1 {
+                fields.insert("protected".to_owned(), protected.into());
+            }
         }
 
         let expected = facts.and_then(|facts| ValueDomain::from_kind(facts.kind));
