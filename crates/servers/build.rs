@@ -17,13 +17,18 @@ fn main() -> Result<(), Box<dyn Error>> {
         let table: Map<String, Value> =
             toml::from_str(&fs::read_to_string(&path)?).unwrap_or_else(|error| panic!("{path}: {error}"));
         fs::write(out_dir.join(format!("{file}.json")), serde_json::to_string(&table)?)?;
-        for (key, entry) in table.iter().filter(|_| ["directives", "sentinel"].contains(&file)) {
+        if !["directives", "sentinel"].contains(&file) {
+            continue;
+        }
+        for (key, entry) in &table {
             let names = names(key, entry);
             if file == "directives" {
                 let json = Value::Object(Map::from_iter([(key.clone(), entry.clone())])).to_string();
                 writeln!(index, "({names:?}, {json:?}),", names = names.join(" "))?;
             }
-            secrets.extend(names.into_iter().filter(|_| entry["secret"] == true).map(str::to_owned));
+            if entry["secret"] == true {
+                secrets.extend(names.into_iter().map(str::to_owned));
+            }
         }
     }
     fs::write(out_dir.join("directives.rs"), format!("&[{index}]"))?;

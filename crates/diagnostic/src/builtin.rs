@@ -1,5 +1,5 @@
 //! Rules that the compiler reports while it parses, resolves or renders a spec. They are declared here because those
-//! stages come before `check`, and several of them report the same rule.
+//! stages are in crates below `cachewright-lint`, and several of them report the same rule.
 
 use super::declare_rule;
 

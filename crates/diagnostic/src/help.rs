@@ -1,5 +1,5 @@
-//! What to do about a diagnostic. Suggested settings stay typed, so that `report` can print them in the syntax of the
-//! input.
+//! What to do about a diagnostic. Suggested settings stay typed, so that `output::help` can print them in the syntax of
+//! the input.
 
 use super::Span;
 

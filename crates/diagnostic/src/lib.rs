@@ -1,5 +1,51 @@
-//! What is wrong, where, and what to do: diagnostics, their rules, and the source files that they point into.
-//! Everything here is data; `report` prints it.
+//! What is wrong, where, and what to do: diagnostics, the source files that they point into, and their output formats.
+//!
+//! Every command reports its findings with these types. This crate does not decide what is wrong, and it does no I/O:
+//! the formats return strings, which the command line prints.
+//!
+//! A [`Diagnostic`] has a [`Rule`], a [`Level`], a [`Location`], a title and [`Help`]. Most locations are a [`Span`] in
+//! one of the [`Sources`]. A suggested setting is a typed [`Suggestion`] until it is printed in the [`Syntax`] of the
+//! input. Code that finds a problem adds it to [`Diagnostics`] and continues, so that one run reports all of them.
+//!
+//! ```
+//! use cachewright_diagnostic::output::{PrintOptions, human};
+//! use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, builtin};
+//!
+//! let mut sources = Sources::default();
+//! let file = sources.add("redis.conf", "port 6379\nmaxmemroy 1gb\n");
+//! let span = Sources::span(file, 10..19);
+//!
+//! let mut diagnostics = Diagnostics::default();
+//! let diagnostic = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, span, "there is no such directive");
+//! diagnostics.push(diagnostic.help("did you mean `maxmemory`?"));
+//!
+//! let text = human::render(&diagnostics, &sources, &PrintOptions::default());
+//! assert!(text.starts_with("error[unknown-directive]: there is no such directive"));
+//! assert!(text.contains("redis.conf:2:1"));
+//! ```
+//!
+//! # Modules
+//!
+//! - [`builtin`]: the rules that parsing, lowering and rendering report.
+//! - [`edits`]: resolves the [`Edit`]s of a fix to byte ranges.
+//! - [`escape`]: one escaper for each output language. A pull request is hostile input, so every name in generated text
+//!   goes through one.
+//! - [`output`]: the human and JSON formats, and tables. [`output::ci`] has one writer each for GitHub, JUnit and SARIF.
+//!
+//! # Rules
+//!
+//! [`declare_rule!`] registers a rule through the `inventory` crate, so there is no list to update. It does not compile
+//! without the rule's page in `docs/rules/`. [`Needs`] is what an input must provide for the rule to apply: a plain
+//! redis.conf provides `Settings`, a container or unit adds `Runtime`, and servers that refer to each other add
+//! `Topology`.
+//!
+//! # Source maps and secrets
+//!
+//! Text from existing servers is passed around as [`MappedText`], a string with a source map. Each part has a span in a
+//! real file and a [`Provenance`]: verbatim (a fix may edit it), derived, confidential (never printed) or unknown (a
+//! placeholder). Converting it to a `String` loses both.
+//!
+//! [`Redaction`] hides secrets: by span in source excerpts, and by value in messages.
 
 pub mod builtin;
 pub mod edits;

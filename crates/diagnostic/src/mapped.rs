@@ -184,7 +184,9 @@ impl MappedText {
             let indent = written.len() - written.trim_start().len();
             let nearby = &written[..written.floor_char_boundary(indent + MAX_SKIPPED_BYTES)];
             // Whitespace that differs was folded or escaped, so the next occurrence is another one.
-            if let Some(skipped) = nearby.find(next).filter(|_| !next.is_whitespace()) {
+            if !next.is_whitespace()
+                && let Some(skipped) = nearby.find(next)
+            {
                 position += skipped;
                 continue;
             }

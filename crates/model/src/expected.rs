@@ -62,10 +62,15 @@ pub fn listed_config<'d>(
     let mut rows = BTreeMap::new();
     for row in readable_config(deployment, node, version) {
         let facts = row.facts;
-        let canonical = (facts.shown == ConfigGetVisibility::Listed).then_some(facts.name);
-        let listed = facts.shown != ConfigGetVisibility::ByExactName;
-        let names = canonical.into_iter().chain(facts.aliases.iter().copied()).filter(|_| listed);
-        rows.extend(names.map(|name| (name, row.clone())));
+        if facts.shown == ConfigGetVisibility::ByExactName {
+            continue;
+        }
+        if facts.shown == ConfigGetVisibility::Listed {
+            rows.insert(facts.name, row.clone());
+        }
+        for alias in facts.aliases {
+            rows.insert(*alias, row.clone());
+        }
     }
     rows
 }
@@ -191,9 +196,10 @@ mod tests {
                 let version = minor.range.last;
                 for directive in directives(engine) {
                     let Some(facts) = directive.at(version) else { continue };
-                    let listed =
-                        matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias);
-                    let Some(printed) = facts.default.filter(|_| listed) else { continue };
+                    if !matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias) {
+                        continue;
+                    }
+                    let Some(printed) = facts.default else { continue };
                     let value = parse_config_get(directive, engine, version, printed.as_bytes());
                     let round_trip = value.map(|value| value.to_config_get(directive, version));
                     let name = format!("{engine} {version} {}", facts.name);

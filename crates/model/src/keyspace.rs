@@ -81,7 +81,10 @@ impl Keyspace {
 
     /// Whether the rendered client stores this key for it: a version, a lock or a queue.
     pub fn has_helper(&self, key: &str) -> bool {
-        let Some((base, _)) = key.split_once('#').filter(|_| self.is_cached()) else { return false };
+        if !self.is_cached() {
+            return false;
+        }
+        let Some((base, _)) = key.split_once('#') else { return false };
         self.key.matches(base)
             || self.tags.iter().any(|tag| tag.key.matches(base) || tag.family_key.as_deref() == Some(key))
             || self.queue_key().is_some_and(|queue| key.starts_with(&queue))
@@ -158,7 +161,9 @@ impl Model {
         for deployment in &self.deployments {
             for (name, spec) in deployment.spec.users.iter() {
                 let grants = Grant::all(spec, &deployment.name, &self.keyspaces);
-                if let Some(user) = deployment.user(name).filter(|_| !grants.is_empty()) {
+                if !grants.is_empty()
+                    && let Some(user) = deployment.user(name)
+                {
                     all.entry(name).or_default().push(Application { deployment, user, spec, grants });
                 }
             }

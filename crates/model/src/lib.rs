@@ -1,5 +1,77 @@
-//! The resolved spec: names are looked up, engines and versions known, settings typed and nodes placed. Every value
-//! knows its origin. Lowering reports what it cannot resolve; `check` decides whether the whole makes sense.
+//! The spec language, and the fleet that a spec describes.
+//!
+//! [`spec::load()`] merges the layers of a spec, and [`lower_layers`] turns them into a [`Model`]: names are looked up,
+//! engines and versions are known, settings are typed and nodes are placed. Lowering reports what it cannot resolve.
+//! Whether the whole makes sense is up to the rules in `cachewright-lint`, and only a [`Checked`] model is rendered. This
+//! crate does no I/O: the caller supplies the files through a [`spec::FileReader`].
+//!
+//! A model has [`Host`]s, [`Deployment`]s, [`SentinelSet`]s and [`Memcached`] deployments, each of the last three with its
+//! [`Node`]s. Every [`Setting`] knows its [`Origin`]. [`EffectiveConfig`] is the one view of the settings in effect: the
+//! spec's value, or else the version's default.
+//!
+//! ```
+//! use std::path::Path;
+//!
+//! use cachewright_diagnostic::Diagnostics;
+//! use cachewright_model::{EffectiveConfig, lower_layers, spec};
+//!
+//! let text = r#"
+//!     format = 1
+//!     name = "shop"
+//!     hosts.a.address = "10.0.1.11"
+//!
+//!     [redis.sessions]
+//!     version = "7.2"
+//!     topology = "standalone"
+//!     hosts = ["a"]
+//!     config.maxmemory = "1gb"
+//! "#;
+//! let files = spec::MemoryFiles::new(&[("shop.toml", text)]);
+//! let mut diagnostics = Diagnostics::default();
+//! let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);
+//! let model = lower_layers(&mut layers, Some(&files), |_spec| (), &mut diagnostics).unwrap();
+//! assert!(!diagnostics.has_errors());
+//!
+//! let sessions = &model.deployments[0];
+//! let config = EffectiveConfig::for_server(sessions, &sessions.nodes[0]);
+//! assert_eq!(config.bytes("maxmemory"), Some(1 << 30));
+//! assert_eq!(config.enum_value("maxmemory-policy"), Some("noeviction"));
+//! ```
+//!
+//! # Modules
+//!
+//! - [`spec`]: parsing, layers and records. `record!` declares each key once, for the decoder, the JSON Schema and the
+//!   reference. A secret is only a name, [`spec::SecretRef`].
+//! - `lower`: from records to the model, with one file for each part.
+//! - [`placement`]: the hosts, ports and slots of a cluster's nodes.
+//! - [`users`]: ACL users and their permissions.
+//! - [`failover`]: which nodes replicate from which, and which can take over.
+//! - [`sizing`]: the memory that keyspaces and servers need.
+//! - [`peers`] and [`runtime`]: for servers without a spec, how they refer to each other, and their container or unit.
+//!
+//! # From a setting in the spec to the model
+//!
+//! 1. `spec/load.rs` merges the layers. Each entry keeps its span and the spans that it overrode.
+//! 2. `lower/resolve.rs` looks up the setting for the version, and `lower/setting.rs` parses the value.
+//! 3. `lower/config.rs` merges profiles, deployment and node.
+//! 4. `lower/derived/` adds what follows from hosts, topology and users.
+//!
+//! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
+//! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
+//!
+//! # Platforms
+//!
+//! `lower/platform.rs` gives each node in a container or on a managed service a host of its own, so that other code can
+//! treat all nodes the same. `lower/managed.rs` translates settings into the parameters of a managed service.
+//!
+//! # Where to change what
+//!
+//! | to change | edit |
+//! |---|---|
+//! | a key of the spec | its record in `spec/records/`, and its meaning in `lower/` |
+//! | a library | `schemas/libraries.toml`, and `LibraryName` in `spec/records/deployment.rs` |
+//! | the commands that the Python client may send | `users/keyspaces.rs` |
+//! | what keys cost in memory | `schemas/memory.toml` for a version, `sizing/redis.rs` for a structure |
 
 mod any_node;
 mod artifacts;

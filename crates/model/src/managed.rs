@@ -162,7 +162,7 @@ impl Deployment {
 
     /// Those of its users, or else `requirepass`.
     pub fn passwords(&self) -> impl Iterator<Item = &SecretRef> {
-        let requirepass = self.shared_settings.get("requirepass").filter(|_| self.users.is_empty());
+        let requirepass = if self.users.is_empty() { self.shared_settings.get("requirepass") } else { None };
         let of_users =
             self.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
         of_users.chain(requirepass.and_then(Setting::secret))

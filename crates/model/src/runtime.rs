@@ -1,5 +1,5 @@
-//! The container or unit around an existing server. Readers in `import` fill it in, and rules compare it with the
-//! server's settings.
+//! The container or unit around an existing server. The readers of `cachewright-scan` fill it in, and rules compare
+//! it with the server's settings.
 
 use std::path::{Path, PathBuf};
 

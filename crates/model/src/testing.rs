@@ -1,4 +1,4 @@
-//! Helpers for unit tests: small specs, and what lowering makes of them. The rules of `check` do not run here.
+//! Helpers for unit tests: small specs, and what lowering makes of them. The lint rules do not run here.
 
 use std::path::Path;
 

@@ -201,12 +201,10 @@ impl Deployment {
                 && permissions.allows("info", None)
                 && (permissions.nopass || user.plain_password().is_some())
         };
-        let user = self.admin().filter(|_| !matches!(self.topology, Topology::Standalone)).or_else(|| {
-            self.users
-                .iter()
-                .filter(fits)
-                .min_by_key(|user| (user.derived_from.is_none(), user.name.value != "default"))
-        })?;
+        let admin = if matches!(self.topology, Topology::Standalone) { None } else { self.admin() };
+        // `false` sorts first: prefer a derived user, then `default`.
+        let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != "default");
+        let user = admin.or_else(|| self.users.iter().filter(fits).min_by_key(preference))?;
         Some((Some(&user.name.value), user.plain_password()))
     }
 

@@ -1,5 +1,5 @@
 //! Escapes untrusted text, with one escaper for each output language. Formats that cannot represent every value
-//! (redis.conf, sh, systemd) have fallible writers in `servers::text` instead.
+//! (redis.conf, sh, systemd) have fallible writers in [`cachewright_servers::text`] instead.
 
 pub mod markdown;
 mod terminal;

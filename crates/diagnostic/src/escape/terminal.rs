@@ -31,7 +31,10 @@ pub fn escape_controls_inline(text: &str) -> Cow<'_, str> {
 /// Makes a complete output safe: control characters become symbols, and a space breaks up each CI command. Keeps line
 /// breaks, tabs and, with `color`, foreground colours.
 pub fn sanitize_output(text: &str, color: bool) -> Cow<'_, str> {
-    let symbol = |c| control_symbol(c).filter(|_| !matches!(c, '\n' | '\t'));
+    let symbol = |c: char| match c {
+        '\n' | '\t' => None,
+        _ => control_symbol(c),
+    };
     if text.chars().all(|c| symbol(c).is_none()) && !has_ci_command(text) {
         return Cow::Borrowed(text);
     }
@@ -42,6 +45,8 @@ pub fn sanitize_output(text: &str, color: bool) -> Cow<'_, str> {
         for command in INLINE_COMMANDS {
             line = line.replace(command, &command.replace("##", "## "));
         }
+
+        // A colour code begins with ESC, which is a control character. Copy the whole code, so that it stays intact.
         let mut rest = line.as_str();
         while let Some(c) = rest.chars().next() {
             let color_len = if color { color_code_len(rest) } else { 0 };

@@ -19,16 +19,20 @@ pub fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
         let printer = DiagnosticPrinter::new(report.sources, &PrintOptions { color, redact: report.redact });
         let mut in_full: Vec<(&str, &Diagnostic)> = Vec::new();
         for diagnostic in report.diagnostics.iter() {
-            if let Some(span) = diagnostic.span().filter(|_| diagnostic.level != Level::Error) {
+            if diagnostic.level != Level::Error
+                && let Some(span) = diagnostic.span()
+            {
                 let (rule, location) = (diagnostic.rule.name, report.sources.locate(span));
                 // Each chart and kustomization has its own command to run.
-                let help = diagnostic.help.first().filter(|_| diagnostic.rule == builtin::PARTLY_CHECKED);
+                let help =
+                    if diagnostic.rule == builtin::PARTLY_CHECKED { diagnostic.help.first() } else { None };
                 let files = files_in_full.entry((rule, help.map(|help| &help.text))).or_default();
                 let is_repeat = in_full.iter().any(|(file, first)| {
                     (*file, first.rule, &first.help) == (location.file, diagnostic.rule, &diagnostic.help)
                         && first.server != diagnostic.server
                 });
-                if is_repeat || files.len() == MAX_FILES_IN_FULL && !files.contains(location.file) {
+                let is_over_limit = files.len() == MAX_FILES_IN_FULL && !files.contains(location.file);
+                if is_repeat || is_over_limit {
                     let line = printer.sanitize_line(&format!("{location}: {}", diagnostic.title));
                     repeats.entry(rule).or_default().push(line);
                     continue;

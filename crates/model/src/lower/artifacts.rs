@@ -56,6 +56,7 @@ fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &Spann
         return true;
     }
     let Some(dir_path) = &dir.path else {
+        // The key may be in a layer that could not be read, or be invalid. Both have their own error.
         if !layers.has_missing_layer && !layers.root.entries.contains_key("templates") {
             let title = format!("`{}` needs a template folder", template.value.escape_debug());
             lowering.diagnostics.push(
@@ -65,6 +66,7 @@ fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &Spann
         }
         return false;
     };
+    // The template may be the file that could not be read.
     if !dir.has_unreadable_file {
         let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), dir_path.value);
         let names = || dir.files.iter().map(|file| file.name.as_str());

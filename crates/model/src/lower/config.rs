@@ -131,10 +131,12 @@ pub(super) fn merge_config(
             let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
                 .help("remove the name, or correct its spelling")
                 .owned_by(context.owner);
+            // An unknown name may be a typo, and removing it would hide the mistake.
             let is_known = known.is_some();
             diagnostics.push(if is_known { diagnostic.fix_by_removing(unset.name.span) } else { diagnostic });
         }
     }
+
     let mut seen: BTreeMap<String, &ConfigEntry> = BTreeMap::new();
     for entry in &config.entries {
         let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
@@ -145,6 +147,7 @@ pub(super) fn merge_config(
             }
         };
         if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
+            // Two names of one directive are set. Advice to rename the old one would lead to a duplicate key.
             let both = [Some(entry.name.span), Some(other.name.span)];
             diagnostics.retain_mut(|diagnostic| {
                 diagnostic.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&diagnostic.span())

@@ -102,12 +102,14 @@ fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, 
             RawValue::Text(_) => Some(Map::from_iter([("categories".to_owned(), json(value))])),
             _ => None,
         });
+
     match Catalog::with_learned(&LearnedFacts { engine, version, settings, commands }) {
         Ok(catalog) => (diagnostics.len() == initial_diagnostic_count).then_some((version, catalog)),
         Err(problems) => {
             for problem in problems {
                 let entries = file.settings.iter().flat_map(|settings| &settings.value.entries);
                 let entry = entries.clone().find(|entry| entry.name.value == problem.name);
+                // The catalog is read with serde, whose errors name the field only in their text.
                 let unknown_field = problem.message.strip_prefix("unknown field `");
                 let unknown_field = unknown_field.and_then(|rest| rest.split('`').next());
                 let key = entry.and_then(|entry| match &entry.value.value {

@@ -12,12 +12,16 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     let spec = lowering.spec;
     let mut keyspaces: Vec<Keyspace> =
         spec.keyspaces.iter().filter_map(|(name, record)| keyspace(lowering, name, record)).collect();
+
+    // If one keyspace takes a tag from its values, all keyspaces with that tag must invalidate its family key.
     let families: Vec<String> =
         keyspaces.iter().flat_map(Keyspace::value_tags).map(|tag| tag.name.clone()).collect();
     for tag in keyspaces.iter_mut().flat_map(|keyspace| &mut keyspace.tags) {
         tag.family_key =
             families.contains(&tag.name).then(|| format!("{}#{}#family", tag.key.prefix(), tag.name));
     }
+
+    // A keyspace that looks undefined may be in the part that could not be parsed.
     if lowering.has_parse_errors {
         return keyspaces;
     }
@@ -39,7 +43,10 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
 fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
     let deployment =
         spec.deployment.clone().filter(|deployment| lowering.check_deployment_declared(deployment))?;
-    let key = spec.key.clone().filter(|_| !has_errors(lowering, name))?;
+    let key = spec.key.clone()?;
+    if has_errors(lowering, name) {
+        return None;
+    }
     let data_type = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
     let default_strategy = if matches!(data_type.value, DataType::String | DataType::Hash) {
         Strategy::CacheAside

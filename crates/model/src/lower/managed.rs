@@ -99,6 +99,7 @@ pub(super) fn lower(
     if !is_cloud {
         translation.size_by_node_type(&parameters, lowering.is_imported);
     }
+
     let shards = deployment.primary_count().max(1);
     let replicas = deployment.nodes.len() / shards - 1;
     let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -116,6 +117,7 @@ pub(super) fn lower(
         snapshot_days: declared_days.map_or(i64::from(!keeps_nothing), |days| days.value),
         persistence,
     };
+
     let Translation { fixed, diagnostics, .. } = translation;
     lowering
         .diagnostics
@@ -190,9 +192,9 @@ impl Translation<'_> {
             let span = declared.as_ref().map(|(_, value)| value.span);
             let value =
                 declared.map(|(_, value)| value.value).or_else(|| self.default(&parameter, directive));
-            if let Some(value) = value.filter(|_| {
-                parameter.change != ParameterChange::Never && parameter.exists_in(self.version.version.first)
-            }) {
+            let is_settable =
+                parameter.change != ParameterChange::Never && parameter.exists_in(self.version.version.first);
+            if is_settable && let Some(value) = value {
                 values.push(ParameterValue { parameter, directive, value, span });
             }
         }
@@ -264,8 +266,12 @@ impl Translation<'_> {
             };
             others.push((Spanned::new(name, span), Spanned::new(text, span), setting.directive));
         }
-        let declared = deployment.spec.managed.as_ref().and_then(|managed| managed.parameters.as_ref());
-        let declared = declared.filter(|_| deployment.platform() == Platform::Elasticache);
+
+        // Other platforms ignore `managed.parameters`, so that one spec can serve all of them.
+        let declared = match &deployment.spec.managed {
+            Some(managed) if deployment.platform() == Platform::Elasticache => managed.parameters.as_ref(),
+            _ => None,
+        };
         for entry in declared.iter().flat_map(|table| &table.entries) {
             let text = match &entry.value.value {
                 RawValue::Text(text) => text.clone(),
@@ -293,6 +299,7 @@ impl Translation<'_> {
                 None,
             ));
         }
+
         for (name, value, directive) in others {
             self.validate(name, value.as_ref().map(String::as_str));
             let unlisted = || Parameter { name: name.value.to_owned(), ..Parameter::default() };
@@ -325,7 +332,7 @@ impl Translation<'_> {
     fn persistence(&mut self) -> Persistence {
         let config = self.config;
         let (points, save) = (config.save_points().unwrap_or_default(), config.span("save"));
-        let declared = save.filter(|_| !points.is_empty());
+        let declared = if points.is_empty() { None } else { save };
         if config.bool_equals("appendonly", true) {
             if let Some(span) = declared {
                 self.unsupported(
@@ -334,7 +341,9 @@ impl Translation<'_> {
                     "write `save = []`",
                 );
             }
-            if let Some(span) = config.span("appendfsync").filter(|_| config.has_flag("appendfsync", "no")) {
+            if config.has_flag("appendfsync", "no")
+                && let Some(span) = config.span("appendfsync")
+            {
                 self.unsupported(
                     span,
                     "Redis Cloud always syncs its append-only file".to_owned(),
@@ -347,7 +356,9 @@ impl Translation<'_> {
                 Persistence::AofEverySecond
             };
         }
+
         let Some(span) = declared else {
+            // `save = []` turns snapshots off. Without `save`, a server takes them by default.
             return if save.is_some() { Persistence::None } else { Persistence::SnapshotHourly };
         };
         let found = Persistence::SNAPSHOTS.into_iter().find(
@@ -396,11 +407,11 @@ impl Translation<'_> {
             )
         });
         let Some(name) = deployment.node_type() else {
-            let title = format!("`{}` needs a node type on ElastiCache", deployment.name.value);
-            self.diagnostics
-                .extend((!is_imported).then(|| {
-                    Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(advice)
-                }));
+            if !is_imported {
+                let title = format!("`{}` needs a node type on ElastiCache", deployment.name.value);
+                self.diagnostics
+                    .push(Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(advice));
+            }
             return;
         };
         let known =

@@ -26,8 +26,10 @@ pub(super) fn resolve(
         },
         None => {
             let mut letters = without_dashes.chars();
-            let short =
-                letters.next().filter(|_| letters.next().is_none()).and_then(memcached::option_by_short_flag);
+            let short = match (letters.next(), letters.next()) {
+                (Some(letter), None) => memcached::option_by_short_flag(letter),
+                _ => None,
+            };
             let Some(definition) = short.or_else(|| memcached::option(without_dashes)) else {
                 let similar = memcached::suggest(context.target.versions, name);
                 return report_unknown(name, &similar, context, diagnostics);
@@ -93,7 +95,10 @@ pub(super) fn lines(
             let note = value.as_ref().map(|value| format!("it would use `{value}`"));
             misread_span = raw.report_misread(&validation, span, unit, note, diagnostics).or(misread_span);
         }
-        lines.push(value.into_iter().filter(|_| !is_switch).collect());
+        lines.push(match value {
+            Some(value) if !is_switch => vec![value],
+            _ => Vec::new(),
+        });
     }
     Some((lines, misread_span))
 }
@@ -129,6 +134,7 @@ fn arguments(
         }
         (_, value) => scalar(value).map(|text| vec![Some(text)]),
     };
+
     let switch = !facts.takes_value() && facts.value != OptionValue::Counter;
     if occurrences.is_none() || (switch && !matches!(written, SpecValue::Bool(_))) {
         let help = match (switch, facts.value) {
@@ -147,6 +153,7 @@ pub(super) fn report_conflicts(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) {
+    // An invalid option is missing from the settings, so the checks would use its default instead.
     if !merged.invalid_settings.is_empty() {
         return;
     }
@@ -160,6 +167,7 @@ pub(super) fn report_conflicts(
             problems.push(problem);
         }
     }
+
     for problem in problems {
         let mut spans = problem.options.iter().filter_map(|name| merged.settings.get(name)?.origin.span());
         let span = spans.next().unwrap_or(context.version_span);

@@ -191,6 +191,19 @@ impl Lowering<'_> {
         spec.replicas.is_none() && (self.has_parse_errors || self.has_raw_key(deployment, "replicas"))
     }
 
+    /// The keys of a deployment that could not be read. Rules skip what depends on them, as for invalid settings.
+    fn unreadable_keys(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> Vec<String> {
+        let mut keys = Vec::new();
+        if self.survives_unreadable(deployment, spec) {
+            keys.push("survives".to_owned());
+        }
+        if self.replicas_unreadable(deployment, spec) {
+            keys.push("replicas".to_owned());
+        }
+        keys.extend(self.unreadable_auth_key(deployment, spec));
+        keys
+    }
+
     /// The first key that affects authentication and could not be read.
     fn unreadable_auth_key(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> Option<String> {
         let undecoded = spec.users.entries().any(|entry| match &entry.value {
@@ -202,20 +215,23 @@ impl Lowering<'_> {
             .into_iter()
             .any(|name| self.spec.profiles.get(name).is_none_or(|profile| profile.config.is_none()));
         let no_password = spec.replication.as_ref().is_some_and(|login| login.value.password.is_none());
-        let unreadable = [
-            ("replication", spec.replication.is_some(), no_password),
-            ("observer", spec.observer.is_some(), false),
-            ("users", !spec.users.is_empty(), undecoded),
-            ("config", spec.config.is_some(), false),
-            ("profiles", spec.profiles.is_some(), has_unreadable_profile),
-        ];
-        let is_unreadable = |key: &str, decoded: bool| {
-            !decoded && (self.has_parse_errors || self.has_raw_key(deployment, key))
+
+        // A key that failed to decode is `None`, like one that was not written. Only the raw tree shows the difference.
+        let failed_to_decode = |key: &str| self.has_parse_errors || self.has_raw_key(deployment, key);
+        let key = if no_password || (spec.replication.is_none() && failed_to_decode("replication")) {
+            "replication"
+        } else if spec.observer.is_none() && failed_to_decode("observer") {
+            "observer"
+        } else if undecoded || (spec.users.is_empty() && failed_to_decode("users")) {
+            "users"
+        } else if spec.config.is_none() && failed_to_decode("config") {
+            "config"
+        } else if has_unreadable_profile || (spec.profiles.is_none() && failed_to_decode("profiles")) {
+            "profiles"
+        } else {
+            return None;
         };
-        let unreadable = unreadable
-            .into_iter()
-            .find(|(key, decoded, partly_unreadable)| *partly_unreadable || is_unreadable(key, *decoded));
-        unreadable.map(|(key, ..)| key.to_owned())
+        Some(key.to_owned())
     }
 
     /// Whether a user has a key, such as `passwords`, `rules` or `enabled`, that could not be read.

@@ -45,6 +45,7 @@ pub(super) fn bare_nodes(
     for host in hosts {
         *nodes_per_host.entry(&host.value).or_default() += 1;
     }
+
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut bare_nodes = Vec::new();
     for host in hosts {
@@ -63,6 +64,7 @@ pub(super) fn bare_nodes(
                 .push(Diagnostic::new(builtin::INVALID_FIELD, host.span, title).help("lower `port`"));
             continue;
         };
+        // The name cannot use an explicit port: that is looked up by the name.
         let name = if is_only_node { host.value.clone() } else { format!("{}-{assigned_port}", host.value) };
         let node_spec = specs.get(&name);
         let explicit_port = node_spec.and_then(|spec| spec.port);

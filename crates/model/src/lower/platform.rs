@@ -52,6 +52,7 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
     let servers = declared.redis.iter().chain(declared.valkey.iter()).map(|(_, record)| record.platform);
     let sentinels = declared.sentinels.iter().map(|(_, record)| record.platform);
     let memcached = declared.memcached.iter().map(|(_, record)| record.platform);
+    // Most specs name no platform at all, and need no copy.
     servers.chain(sentinels).chain(memcached).chain([declared.platform]).flatten().next()?;
 
     let mut spec = declared.clone();
@@ -215,11 +216,10 @@ impl Expander<'_> {
                 Platform::Compose | Platform::Hosts => name.value.clone(),
                 Platform::Elasticache | Platform::RedisCloud => format!("{}{NO_ADDRESS_SUFFIX}", name.value),
             };
-            let zone = Some(at(format!("zone-{}", (first_zone + index) % ZONES + 1)));
-            let spec = HostSpec {
-                zone: zone.filter(|_| group.platform == Platform::Kubernetes),
-                ..HostSpec::default()
-            };
+            let mut spec = HostSpec::default();
+            if group.platform == Platform::Kubernetes {
+                spec.zone = Some(at(format!("zone-{}", (first_zone + index) % ZONES + 1)));
+            }
             self.hosts.push(Host {
                 name: name.clone(),
                 address: at(address),

@@ -117,9 +117,7 @@ fn deployment(
     let mut invalid = explicit.invalid_settings.clone();
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
-    invalid.extend(lowering.survives_unreadable(name, spec).then(|| "survives".to_owned()));
-    invalid.extend(lowering.replicas_unreadable(name, spec).then(|| "replicas".to_owned()));
-    invalid.extend(lowering.unreadable_auth_key(name, spec));
+    invalid.extend(lowering.unreadable_keys(name, spec));
     let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
     if layout.all_nodes_resolved {
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
@@ -163,7 +161,10 @@ fn catalog_version(
 
 fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
     // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
-    spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
+    if !target.build.tls {
+        return None;
+    }
+    spec.tls.as_ref().map(|tls| Tls {
         has_plain_port: tls.port.is_some(),
         replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
         cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
@@ -332,7 +333,10 @@ fn report_misplaced_keys(
         ("pins", spec.pins.entries().next().map(|f| f.name.span), &[Cluster]),
     ];
     for (key, span, topologies) in keys {
-        let Some(span) = span.filter(|_| !topologies.contains(&topology.value)) else { continue };
+        let Some(span) = span else { continue };
+        if topologies.contains(&topology.value) {
+            continue;
+        }
         let words: Vec<&str> = topologies.iter().map(|topology| topology.name()).collect();
         let title = format!("`{key}` has no meaning with `topology = \"{}\"`", topology.value.name());
         lowering.diagnostics.push(
@@ -385,6 +389,7 @@ fn node(
         sources: lowering.sources,
         scope: ConfigScope::Server,
     };
+
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut node_explicit = MergedConfig::default();
     if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
@@ -402,6 +407,7 @@ fn node(
         lowering.diagnostics.extend(diagnostic);
     }
     invalid.extend(node_explicit.invalid_settings.iter().cloned());
+
     let host = &lowering.hosts[bare.host.0];
     let explicit_dir = node_spec.and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
     let data_dir =
@@ -410,11 +416,14 @@ fn node(
         );
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-    derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
-    derived_settings.retain(|_| !lowering.is_imported && !host.platform.is_managed());
+
     let mut merged = node_explicit.clone();
-    derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
+    // An existing server has the settings that were read, and a managed service chooses its own ports and paths.
+    if !lowering.is_imported && !host.platform.is_managed() {
+        let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+        derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
+        derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
+    }
     Node {
         id: bare.id.clone(),
         host: bare.host,

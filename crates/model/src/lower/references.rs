@@ -91,7 +91,10 @@ impl References {
             if kind == ReferenceKind::Profile {
                 diagnostics.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
             }
-            for (name, span) in unused.into_iter().filter(|_| all_references_seen) {
+            if !all_references_seen {
+                continue;
+            }
+            for (name, span) in unused {
                 let title = format!("nothing uses the {kind} `{name}`");
                 diagnostics
                     .push(Diagnostic::new(kind.unused_rule(), span, title).help("use it or remove it"));

@@ -132,12 +132,14 @@ pub(super) fn parse_lines(
         let Some(Value::Args(canonical)) = validation.value() else { return None };
         let line: Vec<String> =
             canonical.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+
         let milliseconds = if unit == Some(ValueUnit::Milliseconds) { " milliseconds" } else { "" };
         let note = match validation.misread() {
             Some(Misread::LineIgnored) => "an empty string does not change the value".to_owned(),
             _ => format!("it would use {}{milliseconds}", line.join(" ")),
         };
         raw.report_misread(&validation, span, unit, Some(note), diagnostics);
+
         if let Err((index, error)) = check_sentinel_rewrite(facts, canonical, raw.context.target) {
             if raw.report_placeholder(diagnostics) {
                 return None;
@@ -153,6 +155,7 @@ pub(super) fn parse_lines(
             );
             return None;
         }
+
         if facts.repeat == SentinelRepeat::Accumulate {
             let same = |other: &Vec<String>| other[0].eq_ignore_ascii_case(&line[0]);
             if let Some(first) = parsed_lines.iter().position(same) {

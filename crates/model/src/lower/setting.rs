@@ -284,8 +284,11 @@ impl<'a> RawSetting<'a> {
         note: Option<String>,
         diagnostics: &mut Diagnostics,
     ) -> Option<Span> {
+        let misread = validation.misread()?;
         // Placeholders have their own diagnostic.
-        let misread = validation.misread().filter(|_| find_placeholder(&self.node.value).is_none())?;
+        if find_placeholder(&self.node.value).is_some() {
+            return None;
+        }
         let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
         // `-m 256M` works as meant: the ignored unit is the one that the server assumes.
         let suffix =
@@ -463,6 +466,7 @@ fn placeholder_in(text: &str) -> Option<&str> {
             if is_placeholder(open, &text[inner..inner + len]) {
                 return Some(&text[start..end]);
             }
+            // Not at `end`: the `%` that closed this candidate may open the next one.
             from = inner;
         }
     }

@@ -113,6 +113,7 @@ impl Peers {
                     let address = upstream.clone().map(|address| address.value);
                     links.push(Link { client, server, kind: LinkKind::Replication, span, address });
                 } else if !set.sentinels.is_empty() && server.config().number("replica-priority") != Some(0) {
+                    // Sentinels can promote any server whose priority is not 0.
                     links.push(Link {
                         client,
                         server,
@@ -142,6 +143,7 @@ impl Peers {
                 let named = (Some(index) == primary).then(|| address.value.clone());
                 links.push(link(&self.all[index], LinkKind::Monitoring(own), named));
             }
+            // A peer with several copies stands for several sentinels, which also connect to each other.
             let others =
                 sentinels.iter().filter(|(server, ..)| client.copies > 1 || !std::ptr::eq(client, *server));
             links.extend(
@@ -156,17 +158,22 @@ impl Peers {
         let nodes = self.all.iter().filter(|peer| peer.config().bool_equals("cluster-enabled", true));
         // Nodes with and without a password are in different clusters.
         let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
-        let sizes = [false, true].map(|wanted| {
-            nodes.clone().filter(|peer| has_password(peer) == wanted).map(|peer| peer.copies).sum::<usize>()
-        });
-        nodes.filter(move |peer| sizes[usize::from(has_password(peer))] >= CLUSTER_WITH_REPLICAS).map(
-            |peer| Link {
-                client: peer,
-                server: peer,
-                kind: LinkKind::FutureReplication,
-                span: peer.config().setting_or_node_span("cluster-enabled"),
-                address: None,
-            },
-        )
+        let (mut with_password, mut without_password) = (0, 0);
+        for peer in nodes.clone() {
+            if has_password(peer) {
+                with_password += peer.copies;
+            } else {
+                without_password += peer.copies;
+            }
+        }
+        let cluster_size =
+            move |peer: &Peer| if has_password(peer) { with_password } else { without_password };
+        nodes.filter(move |peer| cluster_size(peer) >= CLUSTER_WITH_REPLICAS).map(|peer| Link {
+            client: peer,
+            server: peer,
+            kind: LinkKind::FutureReplication,
+            span: peer.config().setting_or_node_span("cluster-enabled"),
+            address: None,
+        })
     }
 }

@@ -53,7 +53,10 @@ impl Peers {
                     _ => sets.entry(Root::Peer(index)).or_default().primary = Some(index),
                 }
             }
-            for (name, address) in peer.monitored.iter().filter(|_| !peer.is_managed()) {
+            if peer.is_managed() {
+                continue;
+            }
+            for (name, address) in &peer.monitored {
                 if let Some(root) = peers.root(peer, address) {
                     sets.entry(root).or_default().sentinels.push((index, name.clone()));
                 }
@@ -85,7 +88,10 @@ impl Peers {
         if matches.len() > 1 {
             matches.retain(|(_, peer)| peer.replicaof().is_none());
         }
-        matches.pop().filter(|_| matches.is_empty())
+        match matches[..] {
+            [only] => Some(only),
+            _ => None,
+        }
     }
 
     /// `None` for a cycle, and for a loopback address without a server.

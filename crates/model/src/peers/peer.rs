@@ -75,11 +75,11 @@ impl Peer {
     }
 
     pub fn replicaof(&self) -> Option<Spanned<Address>> {
-        let config = self.config();
-        let Value::ReplicaOf(Some(primary)) = config.value("replicaof").filter(|_| !self.is_managed())?
-        else {
+        if self.is_managed() {
             return None;
-        };
+        }
+        let config = self.config();
+        let Value::ReplicaOf(Some(primary)) = config.value("replicaof")? else { return None };
         let address =
             Address { host: String::from_utf8_lossy(&primary.host).into_owned(), port: primary.port };
         Some(Spanned::new(address, config.span("replicaof")?))
@@ -117,9 +117,12 @@ impl Peer {
     pub(super) fn bound_ip(&self) -> Option<IpAddr> {
         let Value::Addresses(addresses) = self.config().value("bind")? else { return None };
         let ips = addresses.iter().filter_map(|address| str::from_utf8(address).ok()?.parse::<IpAddr>().ok());
-        let mut specific = ips.filter(|ip| !ip.is_loopback() && !ip.is_unspecified());
+        let specific: Vec<IpAddr> = ips.filter(|ip| !ip.is_loopback() && !ip.is_unspecified()).collect();
         // Of several addresses, one may exist on every machine.
-        specific.next().filter(|_| specific.next().is_none())
+        match specific[..] {
+            [only] => Some(only),
+            _ => None,
+        }
     }
 
     /// Whether it may use the network namespace of another Compose service.

@@ -165,6 +165,7 @@ pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementP
     if pinned.iter().all(Option::is_none) {
         return even_slots(u16::try_from(groups.len()).unwrap_or(u16::MAX));
     }
+
     let unassigned = Slots::uncovered(pinned.iter().flatten());
     let unpinned = pinned.iter().filter(|slots| slots.is_none()).count();
     if unpinned == 0 && !unassigned.0.is_empty() {
@@ -174,6 +175,7 @@ pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementP
                 .push(PlacementProblem::UnassignedSlots { slots: unassigned.clone(), pin: pin.name.clone() });
         }
     }
+
     let mut shares = unassigned.split_evenly(unpinned).into_iter();
     let slots: Vec<Slots> =
         pinned.into_iter().map(|slots| slots.or_else(|| shares.next()).unwrap_or_default()).collect();

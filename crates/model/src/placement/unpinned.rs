@@ -81,14 +81,17 @@ impl<'a> PartialPlacement<'a> {
     fn colocation_cost(&self, shard: usize, own_rank: usize, host_index: usize) -> (usize, usize) {
         let (mut on_machine, mut in_zone) = (0, 0);
         for (rank, node) in self.nodes[shard].iter().enumerate() {
-            let Some(node) = node.as_ref().filter(|_| rank != own_rank) else { continue };
+            if rank == own_rank {
+                continue;
+            }
+            let Some(node) = node else { continue };
             let weight = if rank == 0 || own_rank == 0 { self.nodes[shard].len() } else { 1 };
-            on_machine += usize::from(
-                self.host_table.machine_of[node.host_index] == self.host_table.machine_of[host_index],
-            ) * weight;
-            in_zone +=
-                usize::from(self.host_table.zone_of[node.host_index] == self.host_table.zone_of[host_index])
-                    * weight;
+            if self.host_table.machine_of[node.host_index] == self.host_table.machine_of[host_index] {
+                on_machine += weight;
+            }
+            if self.host_table.zone_of[node.host_index] == self.host_table.zone_of[host_index] {
+                in_zone += weight;
+            }
         }
         (on_machine, in_zone)
     }
@@ -155,6 +158,9 @@ impl<'a> PartialPlacement<'a> {
             self.move_to(shard, rank, host_index);
             return true;
         }
+
+        // All candidates are full, so take the place of another shard's node and relocate that one. Each host is tried
+        // only once, which ends the recursion.
         for host_index in candidates {
             if std::mem::replace(&mut visited[host_index], true) {
                 continue;
@@ -169,6 +175,7 @@ impl<'a> PartialPlacement<'a> {
                 if self.relocate(other, other_rank, domain, visited) {
                     return true;
                 }
+                // The other node found no host: undo the move.
                 self.loads[host_index] -= 1;
                 self.move_to(other, other_rank, host_index);
                 if let Some(node) = &mut self.nodes[shard][rank] {

@@ -74,9 +74,13 @@ pub(super) fn shapes(keyspace: &Keyspace, count: u64, bound: Bound, has_client: 
         data_type,
         key_size: key_size(keyspace, bound),
         has_ttl: spec.ttl.is_some(),
-        header_size: envelope.filter(|_| data_type == DataType::Hash).map(|envelope| {
-            envelope + HASH_INDEX_BYTES + elements.mean().saturating_mul(field_size.mean() + 3).min(1 << 40)
-        }),
+        header_size: match (envelope, data_type) {
+            (Some(envelope), DataType::Hash) => {
+                let field_names = elements.mean().saturating_mul(field_size.mean() + 3).min(1 << 40);
+                Some(envelope + HASH_INDEX_BYTES + field_names)
+            }
+            _ => None,
+        },
         elements,
         element_size: match (envelope, data_type) {
             (Some(envelope), DataType::String) => element_size.map(|size| size + envelope),

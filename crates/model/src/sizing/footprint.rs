@@ -348,6 +348,8 @@ impl<'m> Estimator<'m> {
         {
             return Some(configured);
         }
+
+        // After a failover, any of these can be its primary, so the largest limit counts. 0 is no limit at all.
         let primaries = shard.iter().filter(|other| can_be_primary(self.deployment, other));
         let limits: Vec<_> = primaries.filter_map(|primary| limit(primary)).chain([configured]).collect();
         limits.into_iter().max_by_key(|(bytes, _)| if *bytes == 0 { u64::MAX } else { *bytes })
@@ -373,6 +375,7 @@ impl<'m> Estimator<'m> {
         } else if self.forks_to_persist(node) {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
+
         if is_replicated && self.uses_dual_channel_sync(node) {
             let configured = self
                 .servers
@@ -386,8 +389,11 @@ impl<'m> Estimator<'m> {
                 None,
             );
         }
+
         let aof_enabled = self.servers.config_for(node).boolean("appendonly") == Some(true);
-        if let Some(rate) = self.write_rate.filter(|_| aof_enabled && !self.has_shared_replication_buffer()) {
+        // Redis 7.0 both shared the replication buffer and removed the AOF rewrite buffer.
+        let has_rewrite_buffer = aof_enabled && !self.has_shared_replication_buffer();
+        if has_rewrite_buffer && let Some(rate) = self.write_rate {
             footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, dataset_bytes), None);
         }
     }

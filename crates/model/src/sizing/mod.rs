@@ -1,5 +1,5 @@
 //! Estimates the memory that the declared keyspaces need, from the structures of each server version. It does not judge
-//! the result, or count what `maxmemory` leaves out: see `check/footprint.rs` for that.
+//! the result, or count what `maxmemory` leaves out: see [`footprint`] for that.
 //!
 //! docs/memory.md describes the model and its accuracy.
 
@@ -164,7 +164,10 @@ fn known_and_unknown<'m>(
 
 /// The first server of a deployment, with the allocator for each bound. `None` if it has no keyspaces.
 fn stores(model: &Model, deployment: &Deployment) -> Option<[Store; 2]> {
-    model.keyspaces_in(&deployment.name).next().filter(|_| deployment.all_nodes_resolved)?;
+    let has_keyspaces = model.keyspaces_in(&deployment.name).next().is_some();
+    if !has_keyspaces || !deployment.all_nodes_resolved {
+        return None;
+    }
     let config = EffectiveConfig::for_server(deployment, deployment.nodes.first()?);
     let allocators = match deployment.spec.build.as_ref().and_then(|build| build.allocator) {
         Some(allocator) => [allocator.value; 2],
@@ -190,6 +193,8 @@ fn helper_keys(keyspace: &Keyspace, entries: u64, bound: Bound) -> Vec<KeyGroup>
 fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing<'m>> {
     let stores = stores(model, deployment)?;
     let store = |bound: Bound| bound.pick(stores.each_ref());
+
+    // The estimate is for the fullest server: in a cluster, the one with the most slots.
     let slots = match &deployment.topology {
         Topology::Cluster { shards } => {
             shards.iter().map(|shard| u64::from(shard.slots.count()).max(1)).max()
@@ -199,6 +204,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
     let share = slots.map_or(1.0 / deployment.primary_count() as f64, |slots| slots as f64 / SLOTS);
     let (known, unknown) = known_and_unknown(model, &deployment.name);
     let keyspaces = known.into_iter().map(|keyspace| {
+        // A fixed hash tag puts all keys on one server, however many shards there are.
         let is_in_one_slot = slots.is_some() && keyspace.key.has_fixed_hash_tag();
         KeyspaceSizing {
             keyspace,
@@ -208,6 +214,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
         }
     });
     let keyspaces: Vec<_> = keyspaces.collect();
+
     let tables = Estimate::new(|bound| {
         let (mut all, mut expiring) = (0, 0);
         for KeyspaceSizing { keyspace, keys, .. } in &keyspaces {
@@ -217,13 +224,18 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
         }
         store(bound).key_tables(all, expiring, slots)
     });
+
     let configs = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
     let has_replicas = deployment.nodes.len() > deployment.primary_count();
-    let backlog =
-        configs().filter_map(|config| config.bytes("repl-backlog-size")).max().filter(|_| has_replicas);
+    let backlog = if has_replicas {
+        configs().filter_map(|config| config.bytes("repl-backlog-size")).max().unwrap_or(0)
+    } else {
+        0
+    };
     let layout = &stores[0].layout;
-    let server =
-        (layout.startup + slots.map_or(0, |_| layout.cluster.startup)) as f64 + backlog.unwrap_or(0) as f64;
+    let cluster_startup = if slots.is_some() { layout.cluster.startup } else { 0 };
+    let server = (layout.startup + cluster_startup) as f64 + backlog as f64;
+
     Some(Sizing {
         deployment: &deployment.name,
         limit: configs().filter_map(|config| config.bytes("maxmemory")).filter(|limit| *limit > 0).min(),
@@ -236,7 +248,10 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
 }
 
 fn size_memcached<'m>(model: &'m Model, deployment: &'m Memcached) -> Option<Sizing<'m>> {
-    model.keyspaces_in(&deployment.name).next().filter(|_| deployment.invalid_settings.is_empty())?;
+    let has_keyspaces = model.keyspaces_in(&deployment.name).next().is_some();
+    if !has_keyspaces || !deployment.invalid_settings.is_empty() {
+        return None;
+    }
     let slabs = Slabs::new(deployment, deployment.nodes.first()?);
     let (known, unknown) = known_and_unknown(model, &deployment.name);
     let keys = |keyspace: &Keyspace| keyspace.entries().div_ceil(deployment.nodes.len() as u64);

@@ -96,11 +96,15 @@ impl Store {
     /// The tables for this many keys. In a cluster, the keys are spread over `slots`.
     pub(super) fn key_tables(&self, keys: u64, expiring: u64, slots: Option<u64>) -> f64 {
         let (table, cluster) = (self.layout.key_table, self.layout.cluster);
-        let Some(slots) = slots.filter(|_| cluster.per_slot[0] > 0) else {
-            let per_key = if slots.is_some() { cluster.per_key } else { 0 };
-            return table.bytes(keys, self.allocator)
-                + table.bytes(expiring, self.allocator)
-                + (keys * per_key) as f64;
+        let has_table_per_slot = cluster.per_slot[0] > 0;
+        let slots = match slots {
+            Some(slots) if has_table_per_slot => slots,
+            _ => {
+                let per_key = if slots.is_some() { cluster.per_key } else { 0 };
+                return table.bytes(keys, self.allocator)
+                    + table.bytes(expiring, self.allocator)
+                    + (keys * per_key) as f64;
+            }
         };
         let tables = |keys: u64, header: u64| {
             let slot = |keys: u64| (keys.min(1) * header) as f64 + table.bytes(keys, self.allocator);
@@ -300,6 +304,10 @@ fn outgrows_at(key: &Key, limits: Limits) -> Option<u64> {
         .iter()
         .chain(&key.elements)
         .position(|element| element.length.max(element.field_length) > limits.value);
-    let too_many = (key.count > limits.entries).then(|| limits.entries + 1);
-    too_long.map(|index| index as u64 + 1).into_iter().chain(too_many).min()
+    let by_length = too_long.map(|index| index as u64 + 1);
+    if key.count <= limits.entries {
+        return by_length;
+    }
+    let by_count = limits.entries + 1;
+    Some(by_length.map_or(by_count, |by_length| by_length.min(by_count)))
 }

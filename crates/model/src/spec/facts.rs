@@ -1,4 +1,4 @@
-//! Reads and decodes the fact files that a spec names. `model` interprets them.
+//! Reads and decodes the fact files that a spec names. `lower` interprets them.
 
 use std::path::Path;
 

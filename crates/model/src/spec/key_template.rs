@@ -129,6 +129,8 @@ impl KeyTemplate {
                     ParameterType::Int => c.is_ascii_digit() || (*index, *c) == (0, '-'),
                     _ => !is_separator(*c),
                 };
+                // The text after a parameter can begin with characters that also fit the parameter, so try every
+                // length.
                 key.char_indices()
                     .take_while(fits)
                     .any(|(index, c)| self.parts_match(rest, &key[index + c.len_utf8()..]))
@@ -269,12 +271,14 @@ impl FromStr for KeyTemplate {
             key.push_text(fixed(text)?);
             let inner;
             if let Some(opened) = opened.strip_prefix('{') {
+                // `{{id}}` is a parameter that is also the hash tag, so one pair of braces stays in the key.
                 (inner, rest) = opened.split_once("}}").ok_or("close `{{` with `}}`")?;
                 key.push_text("{");
                 key.push_parameter(inner)?;
                 key.push_text("}");
             } else {
                 (inner, rest) = opened.split_once('}').ok_or("close `{` with `}`")?;
+                // `{'tag'}` is a fixed hash tag.
                 match inner.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')) {
                     Some(tag) if !tag.is_empty() => key.push_text(&format!("{{{}}}", fixed(tag)?)),
                     _ => key.push_parameter(inner)?,

@@ -1,5 +1,5 @@
 //! The spec language: layers are parsed and merged into an untyped tree, then decoded into records in which every value
-//! has a span. Resolving names and validating server settings is left to `model`.
+//! has a span. Resolving names and validating server settings is left to [`lower()`](crate::lower()).
 
 mod declare;
 mod decode;
@@ -34,7 +34,16 @@ pub use self::merge::UNSET;
 pub(crate) use self::names::Account;
 pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path};
 use self::raw::{RawNode, RawValue};
-pub use self::records::*;
+pub use self::records::{
+    AcceptSpec, ArtifactEngine, ArtifactScope, BaselineSpec, BuildSpec, CredentialsSpec, DataType, Disk,
+    FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec,
+    PinSpec, Platform, ProfileSpec, Purpose, RedisSpec, Replicas, SentinelsSpec, Spec, Strategy, Survives,
+    TlsSpec, TopologyKind, UserSpec,
+};
+pub(crate) use self::records::{
+    Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
+    LoadedModules, ObserverSpec, PinRole, Scores, ServiceSpec, ValueEncoding,
+};
 pub(crate) use self::scalars::literal_secret_error;
 pub use self::scalars::{Date, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
 pub(crate) use self::secrets::literal_secrets;

@@ -578,7 +578,9 @@ impl Decode for FileMode {
             _ => return report_wrong_type(node, Self::EXPECTED, decoder),
         };
         let has_three_digits = text.len() == 3 || text.len() == 4 && text.starts_with('0');
-        let mode = u32::from_str_radix(text, 8).ok().filter(|_| has_three_digits && !text.starts_with('+'));
+        // `from_str_radix` alone would accept a plus sign.
+        let mode =
+            if has_three_digits && !text.starts_with('+') { u32::from_str_radix(text, 8).ok() } else { None };
         match mode {
             Some(mode) if mode & 0o600 == 0o600 && mode & 0o022 == 0 => Some(FileMode(mode)),
             Some(_) => {

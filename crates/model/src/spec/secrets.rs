@@ -39,8 +39,8 @@ pub fn secret_spans_in_layer(id: SourceId, source: &Source) -> Vec<Span> {
     finder.into_spans(id)
 }
 
-/// The spans to redact in a server's configuration file, in addition to the passwords that `import` reads from its
-/// directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
+/// The spans to redact in a server's configuration file, in addition to the passwords that `cachewright-scan` reads
+/// from its directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
 pub fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
     let mut finder = SecretFinder { text: &source.text, ranges: Vec::new() };
     for (index, line) in source.text.lines().enumerate() {

@@ -30,6 +30,7 @@ impl Sizes {
     }
 
     /// Applies a function that never decreases to the ends of each range.
+    #[must_use]
     pub fn map(&self, function: impl Fn(u64) -> u64) -> Sizes {
         Sizes(self.0.iter().map(|range| function(*range.start())..=function(*range.end())).collect())
     }
@@ -44,6 +45,7 @@ impl From<u64> for Sizes {
 fn parse_range(text: &str) -> Result<RangeInclusive<u64>, String> {
     let (min, max) = text.split_once("..").unwrap_or((text, text));
     let has_unit = |size: &str| size.ends_with(char::is_alphabetic);
+    // `1..4kb` would start at 1 byte, which is unlikely to be what was meant.
     if text.contains('-') || has_unit(max) && !has_unit(min) {
         return Err("write a range as `100..900`, or with a unit at both ends: `1kb..4kb`".to_owned());
     }

@@ -1,4 +1,4 @@
-//! Loads the spec's custom templates. `render` validates them.
+//! Loads the spec's custom templates. `cachewright-render` validates them.
 
 use std::fmt;
 use std::path::Path;

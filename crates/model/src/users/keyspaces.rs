@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog::{Target, Version, acl};
 use cachewright_servers::text::acl::AclRule;
 use serde::Deserialize;
@@ -53,16 +53,27 @@ impl RequiredPermissions {
             let tags = keyspace.tags.iter().map(|tag| (&tag.key, tag.suffix()));
             for (key, suffix) in tags.chain([(&keyspace.key, "#version".to_owned())]) {
                 keys.push(pattern_and_example(key, &suffix));
-                keys.extend(writes.then(|| pattern_and_example(key, &format!("{suffix}#writers"))));
+                if writes {
+                    keys.push(pattern_and_example(key, &format!("{suffix}#writers")));
+                }
             }
-            keys.extend(writes.then(|| pattern_and_example(&keyspace.key, "#*#lock")));
+            if writes {
+                keys.push(pattern_and_example(&keyspace.key, "#*#lock"));
+            }
             let families = keyspace.tags.iter().filter(|tag| writes || tag.is_from_value);
             let families = families.filter_map(|tag| tag.family_key.clone());
             keys.extend(families.chain(keyspace.queue_key()).map(|key| (key.clone(), key)));
+
             commands.push(("mget", "del pexpire set zadd zcount zrem zremrangebyscore"));
-            commands.extend((keyspace.data_type.value == DataType::Hash).then_some(("hgetall", "hset")));
-            commands.extend(keyspace.has_partial_updates().then_some(("", "getset pttl")));
-            commands.extend(keyspace.queue_key().map(|_| ("hmget", "eval hdel hget hscan hset time")));
+            if keyspace.data_type.value == DataType::Hash {
+                commands.push(("hgetall", "hset"));
+            }
+            if keyspace.has_partial_updates() {
+                commands.push(("", "getset pttl"));
+            }
+            if keyspace.queue_key().is_some() {
+                commands.push(("hmget", "eval hdel hget hscan hset time"));
+            }
         } else {
             let own = &COMMANDS_BY_TYPE[keyspace.data_type.name()];
             let others = own.also.as_deref().into_iter().chain(["any"]).map(|name| &COMMANDS_BY_TYPE[name]);
@@ -70,8 +81,13 @@ impl RequiredPermissions {
                 others.chain([own]).map(|commands| (commands.read.as_str(), commands.write.as_str())),
             );
         }
-        commands.extend(keyspace.waits_for_replica().then_some(("", "wait")));
-        commands.extend(in_cluster.then_some(("asking cluster|slots command", "")));
+        if keyspace.waits_for_replica() {
+            commands.push(("", "wait"));
+        }
+        if in_cluster {
+            commands.push(("asking cluster|slots command", ""));
+        }
+
         let names = commands.iter().flat_map(|(read, write)| [*read, if writes { write } else { "" }]);
         RequiredPermissions {
             commands: names.flat_map(|names| existing_commands(names, target)).collect(),
@@ -91,10 +107,18 @@ fn existing_commands(
         .map(|name| name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub))));
     commands.filter(move |(name, sub)| {
         // Before 7.0, a rule can name any first argument.
-        let sub = sub.filter(|_| version >= Version::new(7, 0, 0));
+        let sub = if version >= Version::new(7, 0, 0) { *sub } else { None };
+        // Commands with a dot belong to modules, and are not in the catalog.
         name.contains('.')
             || acl::command(target, name, sub).is_some_and(|command| command.at(version).is_some())
     })
+}
+
+/// How a user needs a key pattern, and the first place in the spec that needs it.
+#[derive(Clone, Copy)]
+struct KeyAccess {
+    span: Span,
+    write: bool,
 }
 
 /// The ACL rules for `grants` and `libraries`. Each has the span of the first one that needs it.
@@ -110,46 +134,61 @@ pub(super) fn rules(
         let required = RequiredPermissions::new(*grant, target, in_cluster);
         for (pattern, _) in required.keys {
             // Patterns that only allow reading exist from 7.0 on.
-            keys.entry(pattern).or_insert((grant.span, false)).1 |=
-                grant.can_write || version < Version::new(7, 0, 0);
+            let write = grant.can_write || version < Version::new(7, 0, 0);
+            let access = keys.entry(pattern).or_insert(KeyAccess { span: grant.span, write });
+            access.write |= write;
         }
         for command in required.commands {
             commands.entry(command).or_insert(grant.span);
         }
     }
+
     let mut channels = BTreeMap::new();
     for Spanned { value: library, span } in libraries {
-        keys.extend(library.keys.iter().map(|pattern| (pattern.clone(), (span, true))));
+        keys.extend(library.keys.iter().map(|pattern| (pattern.clone(), KeyAccess { span, write: true })));
         channels.extend(library.channels().map(|pattern| (pattern, span)));
-        let lists = library.cluster.iter().filter(|_| in_cluster).chain([&library.commands]);
-        for command in lists.flat_map(|names| existing_commands(names, target)) {
+        let mut lists = vec![&library.commands];
+        if in_cluster {
+            lists.extend(&library.cluster);
+        }
+        for command in lists.into_iter().flat_map(|names| existing_commands(names, target)) {
             commands.entry(command).or_insert(span);
         }
     }
+
     let Some(first) = commands.values().min().copied() else { return Vec::new() };
     for command in existing_commands(CONNECTION_COMMANDS, target) {
         commands.entry(command).or_insert(first);
     }
+
+    // A pattern is redundant if a wider one allows at least as much.
     let all = keys.clone();
-    keys.retain(|pattern, (_, write)| {
-        !all.iter().any(|(other, (_, other_writes))| {
-            other != pattern && *other_writes >= *write && covers(other, pattern)
+    keys.retain(|pattern, access| {
+        !all.iter().any(|(other, other_access)| {
+            other != pattern && other_access.write >= access.write && covers(other, pattern)
         })
     });
-    let channels = channels
-        .into_iter()
-        .map(|(pattern, span)| Spanned::new(AclRule::Channel(pattern.into_bytes()), span));
-    let channels = [Spanned::new(AclRule::ResetChannels, first)]
-        .into_iter()
-        .chain(channels)
-        .filter(|_| supports_channel_acls(version));
-    let keys = keys.into_iter().map(|(pattern, (span, write))| match pattern.as_str() {
-        "*" => Spanned::new(AclRule::AllKeys, span),
-        _ => Spanned::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span),
-    });
-    let commands =
-        commands.into_iter().map(|((name, sub), span)| Spanned::new(allow_command(name, sub), span));
-    channels.chain(keys).chain(commands).collect()
+
+    let mut rules = Vec::new();
+    if supports_channel_acls(version) {
+        // Up to 6.2, a new user has all channels by default (`acl-pubsub-default`).
+        rules.push(Spanned::new(AclRule::ResetChannels, first));
+        for (pattern, span) in channels {
+            rules.push(Spanned::new(AclRule::Channel(pattern.into_bytes()), span));
+        }
+    }
+    for (pattern, KeyAccess { span, write }) in keys {
+        let rule = if pattern == "*" {
+            AclRule::AllKeys
+        } else {
+            AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }
+        };
+        rules.push(Spanned::new(rule, span));
+    }
+    for ((name, sub), span) in commands {
+        rules.push(Spanned::new(allow_command(name, sub), span));
+    }
+    rules
 }
 
 /// Whether one of our patterns matches all keys of another: `page:*` covers `page:*#version`.

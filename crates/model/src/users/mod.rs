@@ -78,13 +78,18 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
             }
             _ => add_application_rules(&mut user, spec, inputs, &mut user_diagnostics),
         }
-        if let Some(derived) = login.filter(|_| spec.rules.is_none()) {
+        if spec.rules.is_none()
+            && let Some(derived) = login
+        {
             merge(&mut user, derived);
         }
         users.push(user);
     }
     users.extend(derived.into_iter().filter(|derived| !inputs.declared_users.declares(&derived.name.value)));
-    if let Some(first) = users.first().filter(|_| !inputs.declared_users.declares(DEFAULT_USER)) {
+
+    if !inputs.declared_users.declares(DEFAULT_USER)
+        && let Some(first) = users.first()
+    {
         let span = first.name.span;
         if inputs.declared_users.is_empty() {
             // If replicas log in as the default user, the replication password is also the default user's password
@@ -97,6 +102,7 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
             user_diagnostics.extend(check_default_user_logins(inputs, span));
         }
     }
+
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
     for user in users.iter_mut().filter(|user| user.derived_from.is_some()) {
         user.rules.retain(|rule| !is_blocked(rule, inputs.platform));
@@ -142,16 +148,20 @@ fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
 
 /// Servers replay the transactions in the AOF with its permissions: see the rule `lost-transactions`.
 fn disabled_default_user(inputs: &UserInputs<'_>, span: Span) -> User {
-    let permissions =
-        all_permissions(inputs.target).filter(|_| inputs.has_aof && !inputs.platform.is_managed());
-    let rules =
-        std::iter::once(AclRule::Off).chain(permissions).map(|rule| Spanned::new(rule, span)).collect();
+    let mut rules = vec![Spanned::new(AclRule::Off, span)];
+    if inputs.has_aof && !inputs.platform.is_managed() {
+        rules.extend(all_permissions(inputs.target).into_iter().map(|rule| Spanned::new(rule, span)));
+    }
     User::new(Spanned::new(DEFAULT_USER.to_owned(), span), Vec::new(), rules, Some(Derivation::Users))
 }
 
-fn all_permissions(target: &Target) -> impl Iterator<Item = AclRule> {
-    let channels = derived::supports_channel_acls(target.versions.first).then_some(AclRule::AllChannels);
-    [AclRule::AllKeys].into_iter().chain(channels).chain([AclRule::AllCommands])
+fn all_permissions(target: &Target) -> Vec<AclRule> {
+    let mut rules = vec![AclRule::AllKeys];
+    if derived::supports_channel_acls(target.versions.first) {
+        rules.push(AclRule::AllChannels);
+    }
+    rules.push(AclRule::AllCommands);
+    rules
 }
 
 /// The users of sentinels: the observer, and the default user as it is without an ACL file.

@@ -66,18 +66,15 @@ pub(super) fn parse_and_validate(
     };
     rejected
         .retain(|rejection| !(has_modules && may_be_from_module(rejection) || is_from_service(rejection)));
-    rejected.retain(|rejection| {
-        let unverified =
-            rejection.problem.unknown_kind_and_name().filter(|_| inputs.target.is_newer_than_catalog());
-        diagnostics.extend(unverified.map(|(noun, name)| {
-            unverified_name(
-                noun,
-                &Spanned::new(name.to_owned(), source_map.spec_span(rejection.span)),
-                inputs.target,
-            )
-        }));
-        unverified.is_none()
-    });
+    // A version that is newer than the catalog may have commands and categories that we do not know.
+    if inputs.target.is_newer_than_catalog() {
+        rejected.retain(|rejection| {
+            let Some((noun, name)) = rejection.problem.unknown_kind_and_name() else { return true };
+            let name = Spanned::new(name.to_owned(), source_map.spec_span(rejection.span));
+            diagnostics.push(unverified_name(noun, &name, inputs.target));
+            false
+        });
+    }
     for rejection in &rejected {
         let title = format!(
             "{} refuses a rule of `{}`: {}",

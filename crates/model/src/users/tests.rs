@@ -30,7 +30,7 @@ fn lower(
         user: observer.value.user.clone(),
         password: observer.value.password.clone().unwrap(),
     });
-    let sentinel = login.clone().filter(|_| rest.contains("# sentinel too"));
+    let sentinel = if rest.contains("# sentinel too") { login.clone() } else { None };
     let inputs = UserInputs {
         platform: crate::spec::Platform::Hosts,
         samples_keys: false,

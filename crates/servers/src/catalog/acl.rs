@@ -5,7 +5,7 @@ use serde::Deserialize;
 use super::handle::Catalog;
 use super::reader::words;
 use super::version::Version;
-use super::versioned::{NoFields, Revision, Versioned};
+use super::versioned::{NoFields, Versioned};
 
 /// An ACL keyword (`allkeys`) or prefix (`~`).
 #[derive(Debug, Deserialize)]

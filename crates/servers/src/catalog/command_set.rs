@@ -97,7 +97,8 @@ impl VersionCommands {
             let Some(facts) = command.at(version) else { continue };
             commands.all.insert(index);
             // A rule for a category also applies to the subcommands of its commands. They follow each other.
-            let parent_name = command.name.split_once('|').map(|(name, _)| name).filter(|_| known_only);
+            let parent_name =
+                if known_only { command.name.split_once('|').map(|(name, _)| name) } else { None };
             if parent.map(|parent| parent.name) != parent_name {
                 parent = parent_name.and_then(|name| acl::command(catalog, name, None)?.at(version));
             }

@@ -195,7 +195,7 @@ impl<'a> ImageReference<'a> {
     /// often tagged with the version of the product that it belongs to.
     pub fn custom_versions(self, engine: Engine) -> Option<VersionRange> {
         let is_plain = |word| word == engine.name() || contains(&CATALOG.words.variants, word);
-        self.supported_versions(engine).filter(|_| words(self.name).all(is_plain))
+        if words(self.name).all(is_plain) { self.supported_versions(engine) } else { None }
     }
 
     /// The tag of any image, if it is a supported version of the engine.

@@ -190,7 +190,10 @@ impl Parameter {
 
 /// Reads `1-75`, `20-` or `-`. A single number, also a negative one, is not a range.
 fn range(item: &str) -> Option<(i128, i128)> {
-    let (low, high) = item.rsplit_once('-').filter(|_| item.parse::<i128>().is_err())?;
+    if item.parse::<i128>().is_ok() {
+        return None;
+    }
+    let (low, high) = item.rsplit_once('-')?;
     let end = |text: &str, open: i128| if text.is_empty() { Some(open) } else { text.parse().ok() };
     Some((end(low, i128::MIN)?, end(high, i128::MAX)?))
 }

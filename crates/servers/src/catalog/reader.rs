@@ -321,6 +321,8 @@ impl LearnedOverlay {
     fn apply(&self, revisions: &mut Vec<RawRevision>, change: Option<RawFields>) {
         let before = revisions.iter().find(|revision| revision.covers(self.release)).cloned();
         let end_or_max = |until: Option<Version>| until.unwrap_or(Version::new(u8::MAX, u8::MAX, u16::MAX));
+
+        // Cut the range out of each revision. One that reaches beyond both ends is split in two.
         let mut result = Vec::new();
         for revision in revisions.drain(..) {
             if revision.since < self.since {
@@ -331,6 +333,8 @@ impl LearnedOverlay {
                 result.push(RawRevision { since: revision.since.max(end), ..revision });
             }
         }
+
+        // A change only lists what differs, so it starts from the fields that the release had before.
         result.extend(change.map(|change| {
             let mut fields = before.map(|revision| revision.fields).unwrap_or_default();
             fields.extend(&change);

@@ -52,6 +52,7 @@ impl Unrepresentable {
         Self { format, what, reason, at: None }
     }
 
+    #[must_use]
     pub fn at(mut self, offset: usize) -> Self {
         self.at = u32::try_from(offset).ok();
         self

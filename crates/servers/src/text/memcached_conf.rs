@@ -127,16 +127,14 @@ fn split(joined: &MappedBytes, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
     let mut words: Vec<Word> = Vec::new();
     let mut in_word = false;
     for (byte, source) in joined.iter() {
-        match (is_space(byte), words.last_mut().filter(|_| in_word)) {
-            (true, _) => in_word = false,
-            (false, Some(word)) => {
-                word.value.push(byte);
-                word.span = word.span.to(source);
-            }
-            (false, None) => {
-                words.push(Word { value: vec![byte], span: source });
-                in_word = true;
-            }
+        if is_space(byte) {
+            in_word = false;
+        } else if in_word && let Some(word) = words.last_mut() {
+            word.value.push(byte);
+            word.span = word.span.to(source);
+        } else {
+            words.push(Word { value: vec![byte], span: source });
+            in_word = true;
         }
     }
     words

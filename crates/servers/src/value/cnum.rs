@@ -50,13 +50,16 @@ pub(super) fn strtoll(text: &[u8], base: u8) -> StrtollResult<'_> {
     if digits == 0 {
         return StrtollResult { value: 0, rest: text, has_digits: false, overflow: false };
     }
+
     let end = digits_start + digits;
+    // Stop once the number is too large anyway, so that any number of digits fits into the `i128`.
     let magnitude = text[digits_start..end].iter().try_fold(0_i128, |sum, &b| {
         let next = sum * i128::from(base) + i128::from(b - b'0');
         (next <= i128::from(u64::MAX)).then_some(next)
     });
     let exact = magnitude.map(|m| if negative { -m } else { m });
     let value = exact.and_then(|v| i64::try_from(v).ok());
+    // On overflow, C returns the nearest limit and still consumes all digits.
     let limit = if negative { i64::MIN } else { i64::MAX };
     StrtollResult {
         value: value.unwrap_or(limit),

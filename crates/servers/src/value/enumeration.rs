@@ -16,13 +16,13 @@ pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParseOu
     } else {
         return Err(ValueError::NotABool);
     };
-    let missing_feature = context
-        .missing_feature()
-        .filter(|_| yes && context.facts.without_feature == MissingFeatureBehavior::OffOnly);
-    match missing_feature {
-        Some(feature) => Err(ValueError::NeedsFeature { feature, stage: FailureStage::Parse }),
-        None => Ok(ParseOutcome::new(Value::Bool(yes), misread)),
+    if yes
+        && context.facts.without_feature == MissingFeatureBehavior::OffOnly
+        && let Some(feature) = context.missing_feature()
+    {
+        return Err(ValueError::NeedsFeature { feature, stage: FailureStage::Parse });
     }
+    Ok(ParseOutcome::new(Value::Bool(yes), misread))
 }
 
 pub(super) fn read_enum(

@@ -29,10 +29,12 @@ fn decimal(text: &str) -> Option<f64> {
     if text.eq_ignore_ascii_case("inf") || text.eq_ignore_ascii_case("infinity") {
         return Some(f64::INFINITY);
     }
+    // Rust's parser would also accept `nan` and another sign.
     if !text.starts_with(|c: char| c.is_ascii_digit() || c == '.') {
         return None;
     }
     let number: f64 = text.parse().ok()?;
+    // Rust rounds to infinity or to zero where `strtod` sets `ERANGE`.
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
     let is_zero = !mantissa.bytes().any(|b| matches!(b, b'1'..=b'9'));
     let out_of_range = number.is_infinite() || (number == 0.0 && !is_zero);

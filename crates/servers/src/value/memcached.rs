@@ -96,6 +96,7 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
             }
         }
         OptionValue::Atof { above, max } => {
+            // `atof` cannot fail: it reads text without a number as 0.
             let (number, rest) = strtod(bytes).unwrap_or((0.0, bytes));
             check_bounds(number, above, max)?;
             let consumed = text[..text.len() - rest.len()].trim().to_owned();

@@ -56,6 +56,7 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
     check_item_size(&set, &mut conflicts);
     check_slab_sizes(&set, &mut conflicts);
     check_extstore(&set, &mut conflicts);
+
     if set.number("napi-ids") > set.number("threads") {
         conflicts.push(conflict(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
     }
@@ -64,6 +65,7 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
             conflicts.push(conflict(&[name], format!("`{name}` must not be 0")));
         }
     }
+
     let threads = set.number("threads").try_into().unwrap_or(1);
     let item_lock_power = crate::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
     if set.has("hashpower") && set.number("hashpower") <= item_lock_power.into() {
@@ -71,6 +73,7 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
             format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
         conflicts.push(conflict(&["hashpower", "threads"], message));
     }
+
     let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));
     let max_percent = i64::from(memcached::limits().hot_and_warm_percent);
     if hot + warm > max_percent {
@@ -84,6 +87,7 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
         let message = "`temporary_ttl` needs the maintainer, which `no_modern` turns off".to_owned();
         conflicts.push(conflict(&["temporary_ttl", "no_modern"], message));
     }
+
     if set.has("enable-ssl") && set.value("port") == Some("0") {
         conflicts.push(conflict(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
     }
@@ -104,7 +108,10 @@ fn conflict(options: &[&'static str], message: String) -> OptionConflict {
 /// Conflicts, requirements and forced values from the catalog.
 fn check_catalog_constraints(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     for known in memcached::options() {
-        let Some(facts) = known.at(set.version).filter(|_| set.has(known.name)) else { continue };
+        if !set.has(known.name) {
+            continue;
+        }
+        let Some(facts) = known.at(set.version) else { continue };
         for other in facts.conflicts {
             let off = *other == "udp-port" && set.number(other) == 0;
             let off = off || (known.name == "udp-port" && set.number(known.name) == 0);
@@ -175,7 +182,7 @@ fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     const MIN_GAP: i64 = 8;
     const MAX_SIZES: usize = 62;
     // Before 1.6.40, the `worker_logbuf_size` case falls through to `slab_sizes` (memcached.c).
-    let fallthrough = set.value("worker_logbuf_size").filter(|_| set.version < LOGBUF_FIXED_SINCE);
+    let fallthrough = if set.version < LOGBUF_FIXED_SINCE { set.value("worker_logbuf_size") } else { None };
     let name = if set.has("slab_sizes") { "slab_sizes" } else { "worker_logbuf_size" };
     let Some(text) = set.value("slab_sizes").or(fallthrough) else { return };
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { slab_page_bytes() };

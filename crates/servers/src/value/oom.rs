@@ -26,8 +26,10 @@ pub(super) fn read_oom_scores(
     let mut misread = None;
     for (slot, word) in scores.iter_mut().zip(&words) {
         let number = strtoll(word, 10);
-        let score = i16::try_from(number.value).ok().filter(|score| (min..=max).contains(score));
-        *slot = score.filter(|_| number.rest.is_empty()).ok_or(ValueError::BadOomScore { min, max })?;
+        *slot = match i16::try_from(number.value) {
+            Ok(score) if (min..=max).contains(&score) && number.rest.is_empty() => score,
+            _ => return Err(ValueError::BadOomScore { min, max }),
+        };
         misread = misread.or((!number.has_digits).then_some(Misread::EmptyIsZero));
     }
     Ok(ParseOutcome::new(Value::OomScores(scores), misread))

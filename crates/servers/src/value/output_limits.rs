@@ -181,6 +181,7 @@ fn lenient_limits(
         soft: soft.map_or(0, |size| size.bits),
         soft_seconds: number.truncate_to_i32(),
     });
+
     let is_well_formed = hard.is_some() && soft.is_some() && number.has_digits && number.rest.is_empty();
     let negative = [hard, soft].into_iter().flatten().any(|size| size.signed() < 0);
     let misread = if !is_well_formed {

@@ -194,8 +194,8 @@ fn previous_patch(version: Version) -> Version {
 /// Parses the arguments like one server version, including checks of build features.
 pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOutcome, ValueError> {
     let missing_feature = context.missing_feature();
-    if let Some(feature) =
-        missing_feature.filter(|_| context.facts.without_feature == MissingFeatureBehavior::Unknown)
+    if let Some(feature) = missing_feature
+        && context.facts.without_feature == MissingFeatureBehavior::Unknown
     {
         return Err(ValueError::NeedsFeature {
             feature,
@@ -206,9 +206,9 @@ pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOut
         return Err(ValueError::TestBuildsOnly { stage: context.server.bad_directive_stage(args.len()) });
     }
     let mut parsed = read_value_by_kind(context, args)?;
-    let no_effect =
-        missing_feature.filter(|_| context.facts.without_feature == MissingFeatureBehavior::NoEffect);
-    parsed.misread = parsed.misread.or(no_effect.map(Misread::NoEffect));
+    if parsed.misread.is_none() && context.facts.without_feature == MissingFeatureBehavior::NoEffect {
+        parsed.misread = missing_feature.map(Misread::NoEffect);
+    }
     Ok(parsed)
 }
 

@@ -15,13 +15,17 @@ fn annotation(message: &Message) -> String {
         Level::Info | Level::Hint => "notice",
     };
     let fields = &message.fields;
-    let properties = [
-        message.has_file.then(|| format!("file={}", escape_property(&fields.file))),
-        fields.line.map(|line| format!("line={line}")),
-        fields.column.map(|column| format!("col={column}")),
-        Some(format!("title={}", message.rule.name)),
-    ];
-    let properties: Vec<String> = properties.into_iter().flatten().collect();
+    let mut properties = Vec::new();
+    if message.has_file {
+        properties.push(format!("file={}", escape_property(&fields.file)));
+    }
+    if let Some(line) = fields.line {
+        properties.push(format!("line={line}"));
+    }
+    if let Some(column) = fields.column {
+        properties.push(format!("col={column}"));
+    }
+    properties.push(format!("title={}", message.rule.name));
     format!("::{command} {}::{}\n", properties.join(","), escape_data(&message.text_with_nodes()))
 }
 

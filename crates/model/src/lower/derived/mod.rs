@@ -281,13 +281,19 @@ pub(super) fn add(
     merged: &mut MergedConfig,
     explicit: &[&MergedConfig],
     derived: Vec<DerivedSetting>,
-
     context: ConfigContext<'_>,
 ) {
     let Lowering { derived_cache: cache, diagnostics, .. } = lowering;
     for derived in derived {
         let Some(setting) = cache.setting(&derived, context, diagnostics) else { continue };
-        add_setting(merged, explicit, setting, derived.is_default, context, diagnostics);
+        if !check_against_explicit(explicit, &setting, context, diagnostics) {
+            continue;
+        }
+        if derived.is_default {
+            merged.settings.remove(&setting.name);
+        } else {
+            merged.settings.set_shared(setting);
+        }
     }
 }
 
@@ -296,25 +302,34 @@ pub(super) fn add_setting(
     merged: &mut MergedConfig,
     explicit: &[&MergedConfig],
     setting: Arc<Setting>,
-    is_default: bool,
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) {
+    if check_against_explicit(explicit, &setting, context, diagnostics) {
+        merged.settings.set_shared(setting);
+    }
+}
+
+/// Reports an explicit value that contradicts a derived setting. Returns whether the derived one applies.
+fn check_against_explicit(
+    explicit: &[&MergedConfig],
+    setting: &Setting,
+    context: ConfigContext<'_>,
+    diagnostics: &mut Diagnostics,
+) -> bool {
     let name = &setting.name;
     if explicit.iter().any(|layer| layer.invalid_settings.contains(name)) {
-        return;
+        return false;
     }
     let forced = explicit.iter().any(|layer| layer.forced_settings.contains(name));
     match explicit.iter().find_map(|layer| layer.settings.get(name)) {
-        Some(written) if forced || written.value == setting.value => return,
-        // Keep the derived value, so that nothing else is reported about the manual one.
-        Some(written) => diagnostics.extend(conflict(written, &setting, context)),
-        None => {}
-    }
-    if is_default {
-        merged.settings.remove(name);
-    } else {
-        merged.settings.set_shared(setting);
+        Some(written) if forced || written.value == setting.value => false,
+        Some(written) => {
+            diagnostics.extend(conflict(written, setting, context));
+            // Keep the derived value, so that nothing else is reported about the manual one.
+            true
+        }
+        None => true,
     }
 }
 

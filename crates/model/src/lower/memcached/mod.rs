@@ -79,16 +79,16 @@ fn deployment(
             }
         }
         let mut merged = explicit.clone();
-        let derived = (!lowering.is_imported).then(|| derived(bare, &lowering.hosts[bare.host.0]));
-        for setting in derived.into_iter().flatten() {
-            derived::add_setting(
-                &mut merged,
-                &[&explicit],
-                setting.into(),
-                false,
-                context,
-                lowering.diagnostics,
-            );
+        if !lowering.is_imported {
+            for setting in derived(bare, &lowering.hosts[bare.host.0]) {
+                derived::add_setting(
+                    &mut merged,
+                    &[&explicit],
+                    setting.into(),
+                    context,
+                    lowering.diagnostics,
+                );
+            }
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
         invalid.extend(merged.invalid_settings);

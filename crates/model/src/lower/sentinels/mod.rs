@@ -83,7 +83,8 @@ fn lower_sentinel_set(
     };
     let sentinel_context =
         ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
-    let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
+    let tls_spec = if target.build.tls { spec.tls.as_ref() } else { None };
+    let tls = tls_spec.map(|tls| Tls {
         has_plain_port: tls.port.is_some(),
         replication: tls
             .replication
@@ -133,7 +134,9 @@ fn lower_sentinel_set(
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
     invalid.extend(global.invalid_settings);
-    invalid.extend(lowering.auth_unreadable(name, spec).then(|| "auth".to_owned()));
+    if lowering.auth_unreadable(name, spec) {
+        invalid.insert("auth".to_owned());
+    }
     let dir = SentinelSet::dir_name(name);
     Some(SentinelSet {
         name: name.clone(),
@@ -218,7 +221,7 @@ fn enable_hostnames(
             let setting =
                 derived::setting_from_text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
             let explicit = global.clone();
-            derived::add_setting(global, &[&explicit], setting.into(), false, context, lowering.diagnostics);
+            derived::add_setting(global, &[&explicit], setting.into(), context, lowering.diagnostics);
         }
     }
 }
@@ -326,11 +329,12 @@ fn lower_sentinel(
     let data_dir = data_dir(spec, context.target, name, bare, host);
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    let node_explicit = overrides.clone();
-    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-    derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
-    derived_settings.retain(|_| !lowering.is_imported);
-    derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
+    if !lowering.is_imported {
+        let node_explicit = overrides.clone();
+        let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+        derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
+        derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
+    }
     let node = Sentinel {
         id: bare.id.clone(),
         host: bare.host,

@@ -1,4 +1,4 @@
-//! The records of the spec language, one file per family. A record defines what can be written; `model` interprets it
+//! The records of the spec language, one file per family. A record defines what can be written; `lower` interprets it
 //! together with the others.
 
 mod artifact;

@@ -134,8 +134,9 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
 /// No name, or one with whitespace. Errors in the rules are part of the result.
 pub fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
-    let Some((name, rules)) = line.args.split_first().filter(|_| line.has_name("user")) else {
-        return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser));
+    let (name, rules) = match line.args.split_first() {
+        Some(args) if line.has_name("user") => args,
+        _ => return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser)),
     };
     if has_whitespace_or_nul(&name.value) {
         return Err(SyntaxError::new(name.span, SyntaxErrorKind::AclName));

@@ -211,8 +211,10 @@ fn read_command(allow: bool, command: &[u8]) -> Result<AclRule, SyntaxErrorKind>
 fn read_databases(list: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
     // `parse` alone would accept a sign.
     let number = |text: &[u8]| {
-        let digits = text.iter().all(u8::is_ascii_digit);
-        std::str::from_utf8(text).ok().filter(|_| digits)?.parse().ok()
+        if !text.iter().all(u8::is_ascii_digit) {
+            return None;
+        }
+        std::str::from_utf8(text).ok()?.parse().ok()
     };
     list.split(|&byte| byte == b',')
         .map(number)

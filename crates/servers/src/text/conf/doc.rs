@@ -51,9 +51,11 @@ impl ConfDirective {
 
     /// The name in lower case, with the second word of a Sentinel directive: `sentinel monitor`.
     pub fn setting_name(&self) -> String {
-        match self.args.first().filter(|_| self.has_name("sentinel")) {
-            Some(word) => format!("sentinel {}", word.to_string_lossy().to_ascii_lowercase()),
-            None => self.lowercase_name().into_owned(),
+        match self.args.first() {
+            Some(word) if self.has_name("sentinel") => {
+                format!("sentinel {}", word.to_string_lossy().to_ascii_lowercase())
+            }
+            _ => self.lowercase_name().into_owned(),
         }
     }
 
