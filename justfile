@@ -7,13 +7,13 @@ default:
 ready:
     bash .ci/run
 
-# All tests, including those against real servers; `just test --long` tests everything on every server
+# Tests with real servers too; `just test --faults` runs the next tier
 test *args:
     scripts/test {{args}}
 
 # Tests that need no downloads
 quick:
-    cargo test --quiet --no-fail-fast --workspace
+    cargo test --quiet --no-fail-fast
 
 # Update generated documentation, and review snapshots
 regenerate:

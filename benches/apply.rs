@@ -12,9 +12,9 @@ mod support;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use support::servers::{Engine, Server, Servers};
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::run_successfully;
 use support::site::{Site, Spec, Topology};
-use support::tools::run_successfully;
 
 const RESTARTS: usize = 2;
 const MEGABYTES: usize = 50;

@@ -7,9 +7,6 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 #![allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss)]
 
-#[path = "../tests/support/mod.rs"]
-mod support;
-
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -17,10 +14,10 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cachewright_test_servers::fleet::{cluster_nodes, join_into_cluster};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
-use support::fleet::{cluster_nodes, join_into_cluster};
-use support::running_server::RunningServer;
-use support::servers::{Engine, Servers};
 
 const WORKLOADS: u64 = 10;
 /// The `maxmemory` in MB and the eviction policy of each cache. `analyze` measures the last one and predicts the

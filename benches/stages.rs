@@ -6,6 +6,7 @@
 
 mod fleet;
 
+use std::io;
 use std::path::Path;
 
 use cachewright_diagnostic::Diagnostics;
@@ -18,7 +19,7 @@ use fleet::Fleet;
 struct SingleFile(String);
 
 impl FileReader for SingleFile {
-    fn read(&self, _: &Path) -> Result<String, String> {
+    fn read(&self, _: &Path) -> io::Result<String> {
         Ok(self.0.clone())
     }
 }

@@ -15,7 +15,7 @@ use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_live::select;
 use cachewright_servers::value::parse_duration;
 
-use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
+use super::args::{AllowArgs, ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::drift::access;
 use super::exit::Exit;
 use super::output::Output;
@@ -73,6 +73,9 @@ pub(super) struct AnalyzeArgs {
     exit: ExitArgs,
 
     #[command(flatten)]
+    allow: AllowArgs,
+
+    #[command(flatten)]
     file_access: FileAccessArgs,
 
     #[command(flatten)]
@@ -95,7 +98,7 @@ pub(super) fn selected_endpoints<'m>(
     spec: &'m LoadedSpec,
     selectors: &[String],
     args: &ConnectionArgs,
-) -> Result<Vec<Endpoint<'m>>, String> {
+) -> anyhow::Result<Vec<Endpoint<'m>>> {
     let model = &spec.model;
     let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, spec.secrets()?);
     Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &secrets)?))
@@ -140,7 +143,10 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         if spec.is_none() && !args.watch {
             check_configurations(&endpoints, &mut nodes, measure_options.timeouts, today());
         }
-        let deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
+        let mut deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
+        for node in deployments.iter_mut().flat_map(|deployment| &mut deployment.nodes) {
+            node.allow(&args.allow.rules);
+        }
         let report = AnalyzeReport {
             name: spec.map_or("", |spec| &spec.model.name),
             sources: spec.map_or(&no_sources, |spec| &spec.compiled.sources),

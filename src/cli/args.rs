@@ -4,29 +4,41 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cachewright_deploy::change::Risk;
+use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_lint::Compiled;
 use cachewright_live::Address;
 use cachewright_scan::files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_scan::input::Input;
 use cachewright_servers::value::parse_duration;
 use clap::parser::ValueSource;
-use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand};
+use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand, ValueEnum};
 
 use super::exit::Exit;
 use crate::cli::clock::today;
 
 /// The spec of every command that is given none.
 pub(super) const DEFAULT_SPEC: &str = "cachewright.toml";
+pub(super) const NO_DEFAULT_SPEC: &str =
+    "there is no cachewright.toml here: pass the path of a spec, or write one with `cachewright init`";
 
-/// Check, deploy and watch Redis, Valkey and memcached servers, from one TOML spec.
+/// Check, deploy and watch Redis, Valkey and memcached, from one TOML spec.
 #[derive(Debug, Parser)]
-#[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 100)]
-#[command(after_help = "The default spec is cachewright.toml. `cachewright COMMAND --help` has examples.\n\
-    Exit codes: 0 clean, 1 findings, 2 wrong usage or unreadable input, 3 not everything was checked.")]
+#[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 80)]
+#[command(
+    after_help = "The default spec is cachewright.toml. `cachewright COMMAND --help` has examples.\n\n\
+    Exit codes: 0 clean, 1 findings, differences or steps to do, 2 wrong usage or an input that the command cannot use, \
+    3 something could not be read."
+)]
 pub(super) struct Cli {
     /// When to use colour
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto", help_heading = None, display_order = 900)]
     pub(super) color: ColorChoice,
+
+    /// Log each file read, ssh call and command sent to a server, with its duration. `-vv` adds the files that a search
+    /// skips
+    #[arg(long, short, global = true, action = clap::ArgAction::Count, help_heading = None, display_order = 901)]
+    pub(super) verbose: u8,
 
     #[command(subcommand)]
     pub(super) command: CliCommand,
@@ -40,10 +52,15 @@ pub(super) enum CliCommand {
     Import(super::import::ImportArgs),
     /// Write the files of every node, for review or for another tool
     Render(super::render::RenderArgs),
+    /// Check the hosts, and show the steps that `apply` would take
+    ///
+    /// Changes nothing. Exit codes: 0 nothing to do, 1 there are steps, 2 wrong usage or a spec with errors, 3 a host or
+    /// server could not be read.
+    Plan(Box<super::apply::PlanArgs>),
     /// Make the hosts and servers match the spec, without losing a write
     ///
     /// Shows its plan and asks first. You can stop it at any time, and the next run continues. Exit codes: 0 done, 1 refused
-    /// or failed (with `--dry-run`: there are steps), 2 wrong usage, 3 a host is unreachable.
+    /// or failed, 2 wrong usage or a spec with errors, 3 a host or server could not be read.
     Apply(Box<super::apply::ApplyArgs>),
     /// Make a replica the primary, without losing a write
     ///
@@ -58,31 +75,28 @@ pub(super) enum CliCommand {
     Down(super::up::LocalArgs),
     /// Compare running servers with the spec
     ///
-    /// Changes nothing: `cachewright explain drift` lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage,
+    /// Changes nothing: `cachewright explain drift` lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage or a spec with errors,
     /// 3 something could not be checked (takes precedence over 1).
     Drift(Box<super::drift::DriftArgs>),
     /// Show whether running servers are healthy, and what should change
     ///
     /// Changes nothing: `cachewright explain analyze` lists the commands that it sends. Exit codes: 0 nothing is wrong, 1 something is
-    /// wrong now, 2 wrong usage, 3 something could not be checked (takes precedence over 1).
+    /// wrong now, 2 wrong usage or a spec with errors, 3 something could not be checked (takes precedence over 1).
     Analyze(Box<super::analyze::AnalyzeArgs>),
     /// Draw the topology, as Mermaid or SVG
     Graph(Box<super::graph::GraphArgs>),
-    /// Show what an edit of the spec changes on the servers, and what it takes
+    /// Show what an edit changes on the servers, and what it takes
     ///
-    /// Connects to no server. Exit codes: 0 nothing changes, 1 something does, 2 wrong usage, 3 a spec has errors.
+    /// Connects to no server. Exit codes: 0 nothing changes, 1 something does, 2 wrong usage or a spec with errors, 3 a
+    /// server is only partly compared.
     Diff(super::diff::DiffArgs),
-    /// Show what changes if the servers run another version, and how to go back
+    /// Show what changes with another version, and how to go back
     ///
     /// Connects to no server. Exit codes: as for `diff`.
     Upgrade(super::upgrade::UpgradeArgs),
-    /// Show where a node's setting comes from
-    Why(super::why::WhyArgs),
-    /// Explain a rule, an error or log line, or a topic
+    /// Explain a rule, a setting, an error or log line, or a topic
     Explain(super::explain::ExplainArgs),
-    /// Describe a setting or command, version by version
-    Catalog(super::catalog::CatalogArgs),
-    /// Learn the settings and commands of a server that cachewright does not know
+    /// Learn the settings and commands of an unknown server version
     ///
     /// Starts the binary on loopback in a temporary directory, and stops it afterwards. From a running server it only
     /// reads, so it does not learn which values a new setting accepts.
@@ -108,13 +122,37 @@ pub(super) fn command() -> Command {
     super::help::add_to(Cli::command())
 }
 
+/// Whether an argument looks like a spec, whether or not the file exists.
+pub(super) fn is_spec_name(path: &Path) -> bool {
+    is_stdin(path) || path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
+}
+
+/// What to use instead of a command or flag that is gone. clap would suggest a similar name with another meaning.
+pub(super) fn replacement(args: &[OsString]) -> Option<&'static str> {
+    let has = |word: &str| args.iter().any(|arg| arg == word);
+    let command = args.iter().skip(1).filter_map(|arg| arg.to_str()).find(|arg| !arg.starts_with('-'))?;
+    match command {
+        "why" | "catalog" => {
+            Some("use `cachewright explain`: it takes a setting, with or without `DEPLOYMENT/NODE`")
+        }
+        "apply" if has("--dry-run") => {
+            Some("to see the steps without carrying them out, use `cachewright plan`")
+        }
+        "drift" if has("--files") => {
+            Some("to compare the files on the hosts with the spec, use `cachewright plan`")
+        }
+        "failover"
+            if args.iter().any(|arg| arg == "--allow" || arg.to_string_lossy().starts_with("--allow=")) =>
+        {
+            Some("to accept a risk, use `--accept`")
+        }
+        _ => None,
+    }
+}
+
 /// Inserts [`DEFAULT_SPEC`] if something else is in the place of the spec, as in `cachewright drift sessions`.
 pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
-    let is_file = |path: &PathBuf| {
-        let has_extension =
-            path.extension().is_some_and(|extension| extension == "toml" || extension == "json");
-        is_stdin(path) || has_extension || (path.exists() && !path.is_dir())
-    };
+    let is_file = |path: &PathBuf| is_spec_name(path) || (path.exists() && !path.is_dir());
     let matches = Cli::command().ignore_errors(true).try_get_matches_from(&args).unwrap_or_default();
     if let Some((name, matches)) = matches.subcommand()
         && matches.try_get_one("spec").is_ok_and(|spec| spec.is_some_and(|spec| !is_file(spec)))
@@ -146,6 +184,27 @@ impl ExitArgs {
     pub(super) fn adjust(&self, exit: Exit) -> Exit {
         if self.exit_zero && exit == Exit::Findings { Exit::Clean } else { exit }
     }
+}
+
+/// For the commands that report the findings of rules, or stop at them.
+#[derive(Debug, Default, Args)]
+pub(super) struct AllowArgs {
+    /// Silence the findings of these rules, separated by commas
+    #[arg(long = "allow", value_name = "RULE", value_delimiter = ',', value_parser = parse_rule)]
+    pub(super) rules: Vec<&'static Rule>,
+}
+
+fn parse_rule(name: &str) -> Result<&'static Rule, String> {
+    if let Some(rule) = Rule::from_name(name) {
+        return Ok(rule);
+    }
+    if Risk::from_str(name, false).is_ok() {
+        return Err(format!("this is a risk, not a rule: use `--accept {name}` with `apply`"));
+    }
+    Err(match closest_match(name, Rule::all().map(|rule| rule.name)) {
+        Some(similar) => format!("there is no such rule; did you mean `{similar}`?"),
+        None => "there is no such rule; `cachewright explain` lists them".to_owned(),
+    })
 }
 
 /// For the commands whose output has no findings.

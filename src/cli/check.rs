@@ -4,18 +4,18 @@ use std::path::PathBuf;
 
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
-use cachewright_diagnostic::output::{PrintOptions, ci};
-use cachewright_diagnostic::{Level, Rule, Span, builtin, closest_match, pluralize};
+use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
+use cachewright_diagnostic::{Level, Span, builtin, pluralize};
 use cachewright_lint::Compiled;
 use cachewright_lint::fix::{FixOutcome, FixedDiagnostics};
-use cachewright_model::sizing::estimate;
+use cachewright_model::sizing::{estimate, report};
 use cachewright_scan::check::report::Inventory;
 use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs, fix_inputs};
 use cachewright_scan::files::{ConfinedReader, Excludes, is_stdin};
 use cachewright_scan::input::{check_command, save_edits};
 use cachewright_servers::catalog::Release;
 
-use super::args::{ExitArgs, FileAccessArgs};
+use super::args::{AllowArgs, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::cli::clock::today;
@@ -31,9 +31,8 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "GLOB")]
     exclude: Vec<String>,
 
-    /// Silence the findings of this rule. Can be repeated
-    #[arg(long, value_name = "RULE", value_delimiter = ',', value_parser = parse_rule)]
-    allow: Vec<&'static Rule>,
+    #[command(flatten)]
+    allow: AllowArgs,
 
     /// Also check the options on a server's command line, such as 'redis-server --maxmemory 1gb'. Can be repeated
     #[arg(long, value_name = "COMMAND")]
@@ -87,10 +86,10 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     }
     let excludes = match Excludes::new(&args.exclude) {
         Ok(excludes) => excludes,
-        Err(error) => return output.usage_error(&format!("invalid `--exclude`: {error}")),
+        Err(error) => return output.usage_error(format!("invalid `--exclude`: {error}")),
     };
     let options =
-        CheckOptions { release: args.release, excludes, allowed_rules: &args.allow, today: today() };
+        CheckOptions { release: args.release, excludes, allowed_rules: &args.allow.rules, today: today() };
     let paths =
         if args.paths.is_empty() && args.argv.is_empty() { vec![".".into()] } else { args.paths.clone() };
     let policy = args.file_access.policy();
@@ -110,13 +109,6 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     let errors = run.errors.iter().map(|error| output.usage_error(error));
     let results = run.results().map(|(_, compiled)| exit_code(compiled, args.deny.is_some()));
     args.exit.adjust(errors.chain(results).fold(Exit::Clean, Exit::most_severe))
-}
-
-fn parse_rule(name: &str) -> Result<&'static Rule, String> {
-    Rule::from_name(name).ok_or_else(|| match closest_match(name, Rule::offline().map(|rule| rule.name)) {
-        Some(similar) => format!("there is no such rule; did you mean `{similar}`?"),
-        None => "there is no such rule; `cachewright explain` lists them".to_owned(),
-    })
 }
 
 fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], output: &mut Output) {
@@ -158,8 +150,7 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
     // A keyspace with an error would be missing from the sum.
     if args.memory && !results().any(|compiled| compiled.diagnostics.has_errors()) {
         let models = results().filter_map(|compiled| compiled.model.as_ref());
-        output
-            .print(cachewright_model::sizing::report::render(&models.flat_map(estimate).collect::<Vec<_>>()));
+        output.print(report::render(&models.flat_map(estimate).collect::<Vec<_>>()));
     }
 }
 
@@ -168,11 +159,7 @@ fn save_fixes(outcome: &FixOutcome, reader: &ConfinedReader, output: &mut Output
     save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
         let options = PrintOptions { color: false, redact: &fixed.secret_spans };
-        output.eprint(cachewright_diagnostic::output::human::fixed_lines(
-            &fixed.diagnostics,
-            &fixed.sources,
-            &options,
-        ));
+        output.eprint(human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
     }
     Ok(())
 }
@@ -186,11 +173,10 @@ fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
 }
 
 fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
-    output
-        .print(cachewright_diagnostic::output::repeats::render_findings(reports, output.stdout_uses_color()));
+    output.print(repeats::render_findings(reports, output.stdout_uses_color()));
     output.print(inventory.table());
     for path in &run.skipped {
-        output.print(cachewright_diagnostic::output::human::skipped_line(&path.to_string_lossy()));
+        output.print(human::skipped_line(&path.to_string_lossy()));
     }
     if !reports.is_empty() || run.skipped.is_empty() {
         output.print(inventory.summary_line(reports));
@@ -201,24 +187,17 @@ fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Invent
 fn print_specs(run: &CheckRun, reports: &[CheckReport<'_>], silenced: usize, output: &mut Output) {
     for ((path, compiled), report) in run.results().zip(reports) {
         let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
-        output.print(cachewright_diagnostic::output::human::render(
-            report.diagnostics,
-            report.sources,
-            &options,
-        ));
+        output.print(human::render(report.diagnostics, report.sources, &options));
         if compiled.diagnostics.is_empty() {
             output.print(no_findings_message(&path.to_string_lossy(), compiled));
         }
     }
     for (layer, specs) in &run.specs.layers {
         let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
-        output.print(cachewright_diagnostic::output::human::checked_as_layer_line(
-            &layer.to_string_lossy(),
-            &specs,
-        ));
+        output.print(human::checked_as_layer_line(&layer.to_string_lossy(), &specs));
     }
     if reports.len() > 1 {
-        output.print(cachewright_diagnostic::output::human::total_line(reports));
+        output.print(human::total_line(reports));
     }
     if silenced > 0 {
         output.print(format!("{} silenced\n", pluralize(silenced, "finding")));
@@ -247,5 +226,5 @@ fn no_findings_message(name: &str, compiled: &Compiled) -> String {
     let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()
         + model.sentinels.iter().map(|sentinel_set| sentinel_set.nodes.len()).sum::<usize>()
         + model.memcached.iter().map(|deployment| deployment.nodes.len()).sum::<usize>();
-    cachewright_diagnostic::output::human::no_findings_line(name, deployments, nodes)
+    human::no_findings_line(name, deployments, nodes)
 }

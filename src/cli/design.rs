@@ -32,10 +32,10 @@ pub(super) struct DesignArgs {
 
 fn parse_count(text: &str) -> Result<u64, &'static str> {
     // Size suffixes without a `b` are decimal: `50k` is 50,000.
-    let count = parse_size(&text.replace(['_', ','], "")).ok().filter(|_| !text.ends_with(['b', 'B']));
-    count
-        .filter(|count| (1..=MAX_ENTRIES).contains(count))
-        .ok_or("write a whole number above 0, such as 5000, 50k or 2M")
+    match parse_size(&text.replace(['_', ','], "")) {
+        Ok(count) if (1..=MAX_ENTRIES).contains(&count) && !text.ends_with(['b', 'B']) => Ok(count),
+        _ => Err("write a whole number above 0, such as 5000, 50k or 2M"),
+    }
 }
 
 /// The name and the version of a deployment in cachewright.toml, or of its first one.
@@ -60,7 +60,7 @@ pub(super) fn run(args: &DesignArgs, output: &mut Output) -> Exit {
     };
     match text {
         Ok(text) => output.print(text),
-        Err(error) => return output.usage_error(&error.to_string()),
+        Err(error) => return output.usage_error(error),
     }
     Exit::Clean
 }

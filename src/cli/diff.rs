@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cachewright_deploy::diff::report::{DiffFormat, DiffReport};
 use cachewright_deploy::diff::sides::{CompareError, RenderedSpec, StackComparison};
-use cachewright_deploy::diff::{Diff, ImportedSide};
+use cachewright_deploy::diff::{Diff, ImportedSide, report};
 use cachewright_deploy::{diff, plan};
 use cachewright_scan::input::Input;
 use cachewright_servers::catalog::Release;
@@ -51,7 +51,7 @@ pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
 }
 
 fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
-    let read = |path| Input::detect_in_revision(path, args.file_access.policy()).map_err(CompareError::Usage);
+    let read = |path| Input::detect_in_revision(path, args.file_access.policy()).map_err(CompareError::Input);
     let (old, new) = (read(&args.old)?, read(&args.new)?);
     if !old.is_spec() && !new.is_spec() {
         let comparison = StackComparison::new(old.stack, new.stack, args.release, today())?;
@@ -59,7 +59,7 @@ fn try_run(args: &DiffArgs, output: &mut Output) -> Result<Exit, CompareError> {
     }
     if old.is_spec() != new.is_spec() {
         let message = "only one of the inputs is a spec: convert the other with `cachewright import`";
-        return Err(CompareError::Usage(message.to_owned()));
+        return Ok(output.usage_error(message));
     }
     let sides = (RenderedSpec::ignoring_rules(old.compile(today())), RenderedSpec::new(new.compile(today())));
     let (error, path) = match sides {
@@ -115,7 +115,7 @@ pub(super) fn print_comparison(
 }
 
 fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output) -> Exit {
-    let text = cachewright_deploy::diff::report::emit(report, args.format, output.stdout_uses_color());
+    let text = report::emit(report, args.format, output.stdout_uses_color());
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
@@ -132,18 +132,21 @@ fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output
 
 pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
     match error {
-        CompareError::Usage(message) => output.usage_error(&message),
-        CompareError::Render(compiled, errors) => {
-            super::render::print_errors(&errors, &compiled, output).most_severe(Exit::Unchecked)
+        CompareError::Input(error) => output.usage_error(error),
+        CompareError::Import(error) => output.usage_error(error),
+        CompareError::InvalidImport => {
+            output.usage_error("cannot compare these servers; `cachewright import` shows why")
         }
+        CompareError::Upgrade(error) => output.usage_error(error),
+        CompareError::Render(compiled, errors) => super::render::print_errors(&errors, &compiled, output),
         CompareError::DoesNotStart(checked) => {
             output.print_diagnostics(&checked);
             output.eprint("cannot plan the upgrade: the server does not start with this configuration on its current version\n");
-            Exit::Unchecked
+            Exit::Usage
         }
         CompareError::InvalidSpec(compiled) => {
             output.print_diagnostics(&compiled);
-            if compiled.unreadable { Exit::Usage } else { Exit::Unchecked }
+            Exit::Usage
         }
     }
 }

@@ -5,11 +5,11 @@
 pub(super) enum Exit {
     /// Nothing was found.
     Clean = 0,
-    /// Errors, drift, differences.
+    /// Errors that `check` found, drift, differences, or steps to do.
     Findings = 1,
-    /// Wrong usage, or a spec that cannot be read.
+    /// Wrong usage, or an input that the command cannot use, such as a spec with errors outside `check`.
     Usage = 2,
-    /// Something could not be checked.
+    /// A running server could not be read, or a server in a file only in part.
     Unchecked = 3,
 }
 

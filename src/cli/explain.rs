@@ -1,26 +1,197 @@
 //! `cachewright explain`.
 
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::Redaction;
+use cachewright_explain::origin::{OriginReport, node_error, setting_error};
+use cachewright_explain::{Page, VersionFilter, explain, list, markdown};
+use cachewright_lint::Compiled;
+use cachewright_model::spec::is_name;
+use cachewright_model::{AnyNode, Explainer, Model};
+use cachewright_servers::catalog::{Engine, Release, VersionRange};
+
+use super::args::{DEFAULT_SPEC, FileAccessArgs, NO_DEFAULT_SPEC, PlainFormat, is_spec_name};
 use super::exit::Exit;
 use super::output::Output;
 
 #[derive(Debug, clap::Args)]
+#[command(override_usage = "cachewright explain [OPTIONS] [TOPIC]\n       \
+    cachewright explain [OPTIONS] [SPEC] <DEPLOYMENT/NODE> [SETTING]")]
 pub(super) struct ExplainArgs {
-    /// A rule, a page of the documentation (`rollout`, `rollout#data-files`), or an error or log line of a server.
-    /// Default: a list of all
+    /// A rule, an error or log line of a server, a setting, a command (`config|get`), an ACL category (`@dangerous`),
+    /// or a page of the documentation (`rollout`, `rollout#data-files`). Default: a list of all pages
+    ///
+    /// With a node, it shows the value that the node gets, and where in the spec that comes from.
     #[arg(value_name = "TOPIC", allow_hyphen_values = true)]
-    words: Vec<String>,
+    first_word: Option<String>,
+
+    // Apart from the first, because a list that allows hyphens would also swallow the options after it.
+    #[arg(hide = true)]
+    other_words: Vec<String>,
+
+    /// Describe settings and commands only for this engine. Without a topic, list its settings
+    #[arg(long, value_name = "ENGINE")]
+    engine: Option<EngineArg>,
+
+    /// Describe settings and commands only for this version, such as 7.2, 6.2.14 or valkey-9.0
+    #[arg(long, value_name = "VERSION", value_parser = Release::parse_parts)]
+    version: Option<(Option<Engine>, VersionRange)>,
+
+    /// How to print the settings of a node
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    format: PlainFormat,
+
+    #[command(flatten)]
+    file_access: FileAccessArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum EngineArg {
+    Redis,
+    Valkey,
+    Memcached,
+}
+
+impl From<EngineArg> for Engine {
+    fn from(engine: EngineArg) -> Self {
+        match engine {
+            EngineArg::Redis => Engine::Redis,
+            EngineArg::Valkey => Engine::Valkey,
+            EngineArg::Memcached => Engine::Memcached,
+        }
+    }
+}
+
+/// A question about the settings of one node.
+#[derive(Debug, PartialEq, Eq)]
+struct NodeQuery<'a> {
+    spec: Option<PathBuf>,
+    node: &'a str,
+    setting: Option<&'a str>,
+}
+
+impl<'a> NodeQuery<'a> {
+    /// Recognizes `[SPEC] NODE [SETTING]` by its syntax alone. Anything else is a topic, such as a log line.
+    fn parse(words: &'a [String]) -> Option<Self> {
+        let is_node =
+            |word: &str| word.split_once('/').is_some_and(|(set, node)| is_name(set) && is_name(node));
+        let (spec, rest) = match words {
+            [first, rest @ ..] if !rest.is_empty() && is_spec_name(Path::new(first)) => {
+                (Some(first.into()), rest)
+            }
+            _ => (None, words),
+        };
+        // After a spec there is no doubt, so a node does not need its deployment.
+        let (node, setting) = match rest {
+            [setting, node] if is_node(node) => (node, Some(setting)),
+            [node, setting] if is_node(node) || spec.is_some() => (node, Some(setting)),
+            [node] if is_node(node) || spec.is_some() => (node, None),
+            _ => return None,
+        };
+        Some(NodeQuery { spec, node, setting: setting.map(String::as_str) })
+    }
 }
 
 pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
-    if args.words.is_empty() {
-        output.print(cachewright_explain::pages::list(output.terminal_width()));
-        return Exit::Clean;
-    }
-    match cachewright_explain::pages::page(args.words.join(" ").trim()) {
-        Ok(page) => {
-            output.print(page);
-            Exit::Clean
+    let (named_engine, versions) = args.version.unzip();
+    let filter = VersionFilter { engine: named_engine.flatten().or(args.engine.map(Engine::from)), versions };
+    let words: Vec<String> = args.first_word.iter().chain(&args.other_words).cloned().collect();
+    match NodeQuery::parse(&words) {
+        Some(_) if filter.is_set() => {
+            output.usage_error("a node has its version in the spec: remove `--engine` and `--version`")
         }
-        Err(error) => output.usage_error(&error),
+        Some(query) => explain_node(&query, args, output),
+        None if args.format == PlainFormat::Json => {
+            output.usage_error("`--format json` is for the settings of a node: add `DEPLOYMENT/NODE`")
+        }
+        None => explain_topic(words.join(" ").trim(), filter, output),
+    }
+}
+
+fn explain_topic(topic: &str, filter: VersionFilter, output: &mut Output) -> Exit {
+    let width = output.terminal_width();
+    let page =
+        if topic.is_empty() { list(filter, width).map(Page::Text) } else { explain(topic, filter, width) };
+    let text = match (page, width) {
+        (Ok(Page::Markdown(text)), Some(width)) => {
+            markdown::for_terminal(&text, width, output.stdout_uses_color())
+        }
+        // In a pipe or a file, Markdown is the more useful form.
+        (Ok(Page::Markdown(text) | Page::Text(text)), _) => text,
+        (Err(error), _) => return output.usage_error(error),
+    };
+    output.print_paged(&text);
+    Exit::Clean
+}
+
+fn explain_node(query: &NodeQuery<'_>, args: &ExplainArgs, output: &mut Output) -> Exit {
+    let path = query.spec.as_deref().unwrap_or(Path::new(DEFAULT_SPEC));
+    if query.spec.is_none() && !path.exists() {
+        return output.usage_error(NO_DEFAULT_SPEC);
+    }
+    let compiled = args.file_access.compile_spec(path);
+    let redaction = Redaction::new(&compiled.sources, &compiled.secret_spans());
+    let exit = match &compiled.model {
+        Some(model) => match origins(query, args.format, &compiled, model, &redaction) {
+            Ok(text) => {
+                output.print_paged(&text);
+                Exit::Clean
+            }
+            Err(message) => output.usage_error(redaction.redact_message(&message)),
+        },
+        None => Exit::Usage,
+    };
+    // The answer comes first even then, because it often shows where the error is from.
+    if compiled.diagnostics.has_errors() {
+        output.print_diagnostics(&compiled);
+        return Exit::Usage;
+    }
+    exit
+}
+
+fn origins(
+    query: &NodeQuery<'_>,
+    format: PlainFormat,
+    compiled: &Compiled,
+    model: &Model,
+    redaction: &Redaction,
+) -> Result<String, String> {
+    let node = AnyNode::find(model, query.node).map_err(|error| node_error(query.node, &error))?;
+    let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
+    let explanations = match query.setting {
+        Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
+        None => explainer.all(),
+    };
+    let report = OriginReport { node, sources: &compiled.sources, redaction };
+    Ok(match format {
+        PlainFormat::Human => report.render(&explanations),
+        PlainFormat::Json => report.json(&explanations),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_syntax_decides_whether_words_name_a_node() {
+        for (line, expected) in [
+            ("s/a", Some((None, "s/a", None))),
+            ("s/a hz", Some((None, "s/a", Some("hz")))),
+            ("hz s/a", Some((None, "s/a", Some("hz")))),
+            ("prod/shop.toml a", Some((Some("prod/shop.toml"), "a", None))),
+            ("- s/a hz", Some((Some("-"), "s/a", Some("hz")))),
+            ("hz", None),
+            ("sentinel auth-pass", None),
+            ("I/O error reading bulk count", None),
+        ] {
+            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            let expected = expected.map(|(spec, node, setting)| NodeQuery {
+                spec: spec.map(PathBuf::from),
+                node,
+                setting,
+            });
+            assert_eq!(NodeQuery::parse(&words), expected, "{line}");
+        }
     }
 }

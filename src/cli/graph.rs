@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cachewright_analyze::analyze;
 use cachewright_analyze::graph::{GraphFormat, draw};
 use cachewright_analyze::measure::{MeasureOptions, measure};
+use cachewright_analyze::{MeasuredNode, analyze};
 
 use super::analyze::selected_endpoints;
 use super::args::{ConnectionArgs, DEFAULT_SPEC, FileAccessArgs};
@@ -53,5 +53,5 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         None => Vec::new(),
     };
     output.print(draw(&spec.model, &analyze(&nodes, Some(&spec.model), today()), args.format));
-    Exit::Clean
+    if nodes.iter().all(MeasuredNode::is_fully_checked) { Exit::Clean } else { Exit::Unchecked }
 }

@@ -41,10 +41,11 @@ const GROUPS: &[(&str, &[Entry])] = &[
         ("down", &[("", "stop the servers of cachewright.toml")]),
     ]),
     ("Deploy", &[
+        ("plan", &[("", "for all hosts"), ("sessions --format json", "for one deployment, for programs")]),
         ("apply", &[
-            ("--dry-run", "only show the plan"),
+            ("", "show the plan, ask, and carry it out"),
             ("--local", "rehearse on the servers of `up`"),
-            ("sessions --yes --allow eviction", "one deployment, in CI"),
+            ("sessions --yes --accept eviction", "one deployment, in CI"),
         ]),
         ("render", &[
             ("-o out", "write all files"),
@@ -61,10 +62,12 @@ const GROUPS: &[(&str, &[Entry])] = &[
         ("explain", &[
             ("open-server", "a rule"),
             ("failover-abort-not-elected", "an error, or a whole log line"),
+            ("maxmemory-policy", "a setting, version by version"),
+            ("@dangerous --version 7.2", "an ACL category"),
+            ("sessions/cache-a1 maxmemory", "where a node's setting comes from"),
+            ("sessions/cache-a1", "all settings of a node"),
             ("secrets", "a page of the documentation"),
         ]),
-        ("catalog", &[("maxmemory-policy", "a setting"), ("@dangerous --version 7.2", "an ACL category")]),
-        ("why", &[("sessions/cache-a1 maxmemory", "one setting"), ("sessions/cache-a1", "all that are set")]),
     ]),
     (OTHER, &[
         ("learn", &[("/usr/bin/redis-server -o facts.toml", "from a binary"), ("--url 127.0.0.1:6379", "from a server")]),
@@ -84,12 +87,15 @@ pub(super) fn add_to(mut root: Command) -> Command {
         let _ = write!(list, "\n{}\n", heading(group));
         for (name, examples) in *entries {
             let about = root.find_subcommand(name).and_then(Command::get_about);
-            if let Some(about) = about.filter(|_| *group != OTHER) {
+            if let Some(about) = about
+                && *group != OTHER
+            {
                 let _ = writeln!(list, "  {name:<10}{about}");
             }
             let mut text = heading("Examples");
             for (arguments, effect) in *examples {
-                let _ = write!(text, "\n  {:<56}  # {effect}", format!("cachewright {name} {arguments}"));
+                let command = format!("cachewright {name} {arguments}");
+                let _ = write!(text, "\n  # {effect}\n  {}", command.trim_end());
             }
             root = root.mut_subcommand(name, |command| command.after_help(text));
         }
@@ -108,6 +114,20 @@ pub(super) fn add_to(mut root: Command) -> Command {
 mod tests {
     use super::GROUPS;
     use crate::cli::args::{command, with_default_spec};
+
+    #[test]
+    fn all_help_fits_80_columns() {
+        let mut root = command();
+        root.build();
+        let mut commands: Vec<_> = root.get_subcommands().cloned().collect();
+        commands.push(root);
+        for mut command in commands {
+            let help = format!("{}{}", command.render_help(), command.render_long_help());
+            for line in help.lines() {
+                assert!(line.chars().count() <= 80, "{}: {line}", command.get_name());
+            }
+        }
+    }
 
     #[test]
     fn every_command_has_a_group_and_examples_that_parse() {

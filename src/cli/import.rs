@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
 use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient, KEY_VARIABLE, SECRET_VARIABLE};
@@ -79,7 +80,7 @@ pub(super) fn run(args: &ImportArgs, output: &mut Output) -> Exit {
     try_run(args, output).unwrap_or_else(|error| output.usage_error(&error))
 }
 
-fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
+fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
     for path in args.out.iter().chain(&args.secrets) {
         check_can_create(path)?;
     }
@@ -88,7 +89,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         if args.url.is_empty() { (Exit::Clean, Vec::new()) } else { read_live(args, &mut stack, output)? };
     if args.redis_cloud {
         let client = CloudClient::from_environment(API_TIMEOUT)?
-            .ok_or(format!("set {KEY_VARIABLE} and {SECRET_VARIABLE}"))?;
+            .ok_or_else(|| anyhow::anyhow!("set {KEY_VARIABLE} and {SECRET_VARIABLE}"))?;
         match client.account() {
             Ok(account) => stack = stack_from_account(&account),
             Err(error) => {
@@ -101,7 +102,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     let name = name.as_deref().unwrap_or("imported");
     if stack.servers.is_empty() {
         if !stack.caches.iter().any(|cache| cache.is_server) {
-            return Err("no server could be read".to_owned());
+            anyhow::bail!("no server could be read");
         }
         let imported = import_caches(name, &stack, today());
         let exit = exit.most_severe(print_notes(&imported.notes, output));
@@ -127,11 +128,8 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
         output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
-    let (keyspaces, failures) = if args.keyspaces {
-        cachewright_analyze::keyspaces::propose(&imported.text, servers)
-    } else {
-        <_>::default()
-    };
+    let (keyspaces, failures) =
+        if args.keyspaces { keyspaces::propose(&imported.text, servers) } else { <_>::default() };
     for failure in &failures {
         output.eprint(format!("{failure}\n"));
     }
@@ -156,7 +154,7 @@ fn write_spec<'v>(
     variables: impl Iterator<Item = &'v str>,
     exit: Exit,
     output: &mut Output,
-) -> Result<Exit, String> {
+) -> anyhow::Result<Exit> {
     let variables: Vec<_> = variables.collect();
     if !variables.is_empty() {
         output.eprint(format!("the servers need these variables: {}\n", variables.join(", ")));
@@ -171,7 +169,7 @@ fn read_live(
     args: &ImportArgs,
     stack: &mut Stack,
     output: &mut Output,
-) -> Result<(Exit, Vec<ConnectOptions>), String> {
+) -> anyhow::Result<(Exit, Vec<ConnectOptions>)> {
     let addresses: Vec<Address> = args.url.iter().map(|url| url.address.clone()).collect();
     // One login and one kind of connection serve all servers, also those that they report.
     let user = args.url.iter().find_map(|url| url.user.clone()).or(args.user.clone());

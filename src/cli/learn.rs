@@ -50,9 +50,9 @@ pub(super) struct LearnArgs {
 
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
     if let Some(path) = &args.aws {
-        let text = read_cli_file(path).map_err(|error| error.to_string());
+        let text = read_cli_file(path).map_err(anyhow::Error::from);
         return match text
-            .and_then(|text| engine_defaults(&String::from_utf8_lossy(&text), args.family.as_deref()))
+            .and_then(|text| Ok(engine_defaults(&String::from_utf8_lossy(&text), args.family.as_deref())?))
         {
             Ok((version, parameters)) => {
                 let summary = format!(
@@ -62,7 +62,7 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
                 );
                 write(args, &elasticache_file(version, &parameters), &summary, output)
             }
-            Err(error) => output.usage_error(&format!("cannot read {}: {error}", path.display())),
+            Err(error) => output.usage_error(format!("cannot read {}: {error}", path.display())),
         };
     }
     let (name, learned) = match &args.url {
@@ -87,7 +87,8 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
         Ok(learned) => learned,
         Err(failure) => {
             output.eprint(format!("error: {name}: {failure}\n"));
-            return Exit::Unchecked;
+            // A binary that does not work is an input that we cannot use, and not a server that is down.
+            return if args.url.is_some() { Exit::Unchecked } else { Exit::Usage };
         }
     };
     write(args, &facts_file(&learned), &summary(&learned), output)

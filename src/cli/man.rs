@@ -19,9 +19,9 @@ pub(super) struct ManArgs {
 
 pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
     let written = match &args.out {
-        None => render_page(&root_command())
-            .map_err(|error| error.to_string())
-            .map(|page| output.print_verbatim(page)),
+        None => {
+            render_page(&root_command()).map_err(anyhow::Error::from).map(|page| output.print_verbatim(page))
+        }
         Some(dir) => write_all(dir, output),
     };
     match written {
@@ -37,12 +37,12 @@ fn root_command() -> Command {
     command
 }
 
-fn write_all(dir: &Path, output: &mut Output) -> Result<(), String> {
+fn write_all(dir: &Path, output: &mut Output) -> anyhow::Result<()> {
     let root = root_command();
     let mut pages = Vec::new();
     for command in with_subcommands(&root) {
         let name = format!("{}.1", command.get_bin_name().unwrap_or(command.get_name()).replace(' ', "-"));
-        pages.push((dir.join(name), render_page(command).map_err(|error| error.to_string())?));
+        pages.push((dir.join(name), render_page(command)?));
     }
     // Check all of them before writing the first.
     for (path, page) in &pages {

@@ -43,7 +43,7 @@ pub(super) fn run(args: &McpArgs, output: &mut Output) -> Exit {
         .map(|path| LoadedSpec::for_reading(path, &FileAccessArgs::default(), false, output));
     match live.transpose().map(|live| serve(args, live)) {
         Ok(Ok(())) => Exit::Clean,
-        Ok(Err(error)) => output.usage_error(&error.to_string()),
+        Ok(Err(error)) => output.usage_error(error),
         Err(exit) => exit,
     }
 }
@@ -87,7 +87,7 @@ struct ToolArgument {
 enum ArgumentKind {
     /// A required path, which is confined to the served directory.
     File,
-    Required,
+    OptionalFile,
     Optional,
     /// Passed as `--NAME=VALUE`. The other kinds are positional.
     Option,
@@ -98,10 +98,7 @@ impl Tool {
         let property = |argument: &ToolArgument| {
             (argument.name.clone(), json!({ "type": "string", "description": argument.about }))
         };
-        let required = self
-            .arguments
-            .iter()
-            .filter(|argument| matches!(argument.kind, ArgumentKind::File | ArgumentKind::Required));
+        let required = self.arguments.iter().filter(|argument| argument.kind == ArgumentKind::File);
         let schema = rmcp::model::object(json!({
             "type": "object",
             "properties": self.arguments.iter().map(property).collect::<JsonObject>(),
@@ -115,18 +112,20 @@ impl Tool {
     /// inject options.
     fn to_cli_command(&self, name: &str, values: &JsonObject) -> Result<CliCommand, String> {
         let mut options = vec!["cachewright".to_owned(), name.to_owned()];
-        options.extend(
-            self.arguments
-                .iter()
-                .any(|argument| argument.kind == ArgumentKind::File)
-                .then(|| "--confined".to_owned()),
-        );
+        let is_file = |argument: &ToolArgument| {
+            matches!(argument.kind, ArgumentKind::File | ArgumentKind::OptionalFile)
+        };
+        if self.arguments.iter().any(is_file) {
+            options.push("--confined".to_owned());
+        }
         let mut operands = vec!["--"];
         // Live tools use the spec from startup, but the parser still needs a path.
-        operands.extend(self.live.then_some("SPEC"));
+        if self.live {
+            operands.push("SPEC");
+        }
         for ToolArgument { name, kind, .. } in &self.arguments {
             match (kind, values.get(name).filter(|value| !value.is_null()).map(|value| value.as_str())) {
-                (ArgumentKind::Optional | ArgumentKind::Option, None) => {}
+                (ArgumentKind::OptionalFile | ArgumentKind::Optional | ArgumentKind::Option, None) => {}
                 (_, None | Some(None)) => return Err(format!("`{name}` must be a string")),
                 (ArgumentKind::Option, Some(Some(value))) => options.push(format!("--{name}={value}")),
                 (_, Some(Some(value))) => operands.push(value),

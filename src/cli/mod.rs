@@ -1,10 +1,9 @@
-//! Parses arguments, prints results and chooses the exit code, with one file per command. The work itself is done by
-//! `pipeline`, and all printing goes through `output`.
+//! Parses arguments, prints results and chooses the exit code, with one file per command. The work itself is done by the
+//! crates, and all printing goes through `output`.
 
 mod analyze;
 mod apply;
 mod args;
-mod catalog;
 mod check;
 pub(crate) mod clock;
 mod completions;
@@ -19,9 +18,11 @@ mod help;
 mod import;
 mod init;
 mod learn;
+mod logging;
 mod man;
 mod mcp;
 mod output;
+mod pager;
 mod place;
 mod progress;
 mod render;
@@ -30,7 +31,6 @@ mod spec;
 mod up;
 mod upgrade;
 mod url;
-mod why;
 
 use std::process::ExitCode;
 
@@ -46,16 +46,23 @@ pub fn run() -> ExitCode {
     if std::path::Path::new(DEFAULT_SPEC).exists() {
         arguments = args::with_default_spec(arguments);
     }
-    let matches = args::command().try_get_matches_from(arguments);
+    let matches = args::command().try_get_matches_from(&arguments);
     let lacks_spec = matches.as_ref().is_ok_and(args::lacks_spec);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let mut output = Output::new(parsed.as_ref().map_or(ColorChoice::Auto, |cli| cli.color));
     let exit = match parsed {
         _ if has_password => output.usage_error(credentials::PASSWORD_IN_URL),
-        _ if lacks_spec => output.usage_error(&format!(
-            "there is no {DEFAULT_SPEC} here: pass the path of a spec, or write one with `cachewright init`"
-        )),
-        Ok(cli) => dispatch(cli.command, &mut output),
+        _ if lacks_spec => output.usage_error(args::NO_DEFAULT_SPEC),
+        Ok(cli) => {
+            logging::init(cli.verbose);
+            dispatch(cli.command, &mut output)
+        }
+        Err(error)
+            if error.use_stderr()
+                && let Some(message) = args::replacement(&arguments) =>
+        {
+            output.usage_error(message)
+        }
         // The message quotes arguments, which may be file names from a glob, so it needs escaping.
         Err(error) if error.use_stderr() => {
             output.eprint(error.to_string());
@@ -71,6 +78,7 @@ fn dispatch(command: args::CliCommand, output: &mut Output) -> exit::Exit {
         args::CliCommand::Check(args) => check::run(&args, output),
         args::CliCommand::Import(args) => import::run(&args, output),
         args::CliCommand::Render(args) => render::run(&args, output),
+        args::CliCommand::Plan(args) => apply::plan(&args, output),
         args::CliCommand::Apply(args) => apply::apply(&args, output),
         args::CliCommand::Failover(args) => apply::failover(&args, output),
         args::CliCommand::Up(args) => up::up(&args, output),
@@ -81,9 +89,7 @@ fn dispatch(command: args::CliCommand, output: &mut Output) -> exit::Exit {
         args::CliCommand::Mcp(args) => mcp::run(&args, output),
         args::CliCommand::Diff(args) => diff::run(&args, output),
         args::CliCommand::Upgrade(args) => upgrade::run(&args, output),
-        args::CliCommand::Why(args) => why::run(&args, output),
         args::CliCommand::Explain(args) => explain::run(&args, output),
-        args::CliCommand::Catalog(args) => catalog::run(&args, output),
         args::CliCommand::Learn(args) => learn::run(&args, output),
         args::CliCommand::Place(args) => place::run(&args, output),
         args::CliCommand::Design(args) => design::run(&args, output),

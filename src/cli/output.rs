@@ -7,12 +7,14 @@ use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
 use cachewright_diagnostic::escape::{has_ci_command, sanitize_output};
-use cachewright_diagnostic::output::{HumanOptions, PrintOptions};
+use cachewright_diagnostic::output::{HumanOptions, PrintOptions, human};
 use cachewright_lint::Compiled;
 use clap::ColorChoice;
 use rustix::fs::{FileType, fstat};
+use terminal_size::{Height, Width};
 
 use super::exit::Exit;
+use super::pager;
 
 /// Standard output and error of one run.
 #[derive(Debug)]
@@ -65,12 +67,15 @@ impl Output {
     }
 
     /// The width of the terminal, if standard output is one.
-    #[allow(clippy::unused_self, reason = "keeps all access to the terminal in this type")]
     pub(super) fn terminal_width(&self) -> Option<usize> {
-        if !io::stdout().is_terminal() {
+        self.terminal_size().map(|(width, _)| usize::from(width.0))
+    }
+
+    fn terminal_size(&self) -> Option<(Width, Height)> {
+        if self.captured.is_some() || !io::stdout().is_terminal() {
             return None;
         }
-        terminal_size::terminal_size().map(|(width, _)| usize::from(width.0))
+        terminal_size::terminal_size()
     }
 
     pub(super) fn human_options(&self) -> HumanOptions {
@@ -81,6 +86,15 @@ impl Output {
     pub(super) fn print(&mut self, text: impl AsRef<str>) {
         let text = sanitize_output(text.as_ref(), self.stdout_uses_color());
         self.write(text.as_bytes());
+    }
+
+    /// Like [`Self::print`], but text that does not fit the terminal goes to the pager.
+    pub(super) fn print_paged(&mut self, text: &str) {
+        let text = sanitize_output(text, self.stdout_uses_color());
+        let is_long = self.terminal_size().is_some_and(|(_, height)| text.lines().count() >= height.0.into());
+        if !is_long || !pager::show(&text) {
+            self.write(text.as_bytes());
+        }
     }
 
     /// Prints a generated file that contains untrusted text. Escaping would corrupt it, so a file with a CI command is
@@ -130,15 +144,11 @@ impl Output {
     /// Prints the diagnostics of a spec to standard error.
     pub(super) fn print_diagnostics(&mut self, compiled: &Compiled) {
         let options = PrintOptions { color: self.stderr_uses_color(), redact: &compiled.secret_spans() };
-        self.eprint(cachewright_diagnostic::output::human::render(
-            &compiled.diagnostics,
-            &compiled.sources,
-            &options,
-        ));
+        self.eprint(human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 
     /// Reports wrong usage, in one line.
-    pub(super) fn usage_error(&mut self, text: &str) -> Exit {
+    pub(super) fn usage_error(&mut self, text: impl std::fmt::Display) -> Exit {
         self.eprint(format!("error: {text}\n"));
         Exit::Usage
     }
@@ -146,7 +156,7 @@ impl Output {
     /// The exit code of the process.
     pub(super) fn finish(mut self, exit: Exit) -> ExitCode {
         let exit = match self.stdout_error {
-            // A closed pipe, as in `cachewright catalog | head`, is not an error.
+            // A closed pipe, as in `cachewright explain | head`, is not an error.
             None | Some(io::ErrorKind::BrokenPipe) => exit,
             Some(kind) => {
                 self.eprint(format!("error: cannot write to standard output: {kind}\n"));

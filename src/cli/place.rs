@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::pluralize;
+use cachewright_lint::silence::allow_lints;
 use cachewright_model::Model;
 use cachewright_model::placement::report::{PINS_MARKER, json, pins_layer, table};
 use cachewright_scan::files::{check_can_overwrite, write_atomic};
 use cachewright_scan::input::Input;
 
-use super::args::{DEFAULT_SPEC, FileAccessArgs, PlainFormat};
+use super::args::{AllowArgs, DEFAULT_SPEC, FileAccessArgs, PlainFormat};
 use super::exit::Exit;
 use super::output::Output;
 use crate::cli::clock::today;
@@ -31,22 +32,25 @@ pub(super) struct PlaceArgs {
     format: PlainFormat,
 
     #[command(flatten)]
+    allow: AllowArgs,
+
+    #[command(flatten)]
     file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     let input = Input::spec(&args.spec, args.file_access.policy());
-    let compiled = if args.out.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
+    let mut compiled =
+        if args.out.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
+    allow_lints(&mut compiled, &args.allow.rules);
     output.print_diagnostics(&compiled);
-    if compiled.unreadable {
-        return Exit::Usage;
-    }
-    let Some(checked) = compiled.checked_model().filter(|_| !compiled.diagnostics.has_errors()) else {
-        if args.out.is_some() {
+    if compiled.diagnostics.has_errors() {
+        if args.out.is_some() && !compiled.unreadable {
             output.eprint(NOT_WRITTEN);
         }
-        return Exit::Findings;
-    };
+        return Exit::Usage;
+    }
+    let Some(checked) = compiled.take_checked_model() else { return Exit::Usage };
     if checked.clusters().next().is_none() {
         return output.usage_error("the spec has no cluster: there is nothing to place");
     }

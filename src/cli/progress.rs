@@ -24,7 +24,9 @@ impl Progress {
         let style = ProgressStyle::with_template("{msg} [{bar:30}] {pos}/{len} {elapsed}");
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()).progress_chars("=> "));
         bar.set_message(label);
-        let timer = is_terminal.then(|| {
+        // The bar and the log would overwrite each other.
+        let is_shown = is_terminal && !super::logging::is_enabled();
+        let timer = is_shown.then(|| {
             let (sender, finished) = channel();
             let bar = bar.clone();
             let show = move || {

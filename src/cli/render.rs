@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright_deploy::output::file_changes;
-use cachewright_diagnostic::output::PrintOptions;
+use cachewright_deploy::output::{file_changes, report};
+use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_lint::silence::allow_lints;
 use cachewright_lint::{Compiled, template_diagnostics};
 use cachewright_model::{Model, SecretSource};
 use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, render_all, render_file, tree};
 use cachewright_scan::files::LocalSecrets;
 
-use super::args::{DEFAULT_SPEC, ExitArgs, FileAccessArgs};
+use super::args::{AllowArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 
@@ -44,6 +45,9 @@ pub(super) struct RenderArgs {
     exit: ExitArgs,
 
     #[command(flatten)]
+    allow: AllowArgs,
+
+    #[command(flatten)]
     file_access: FileAccessArgs,
 }
 
@@ -64,14 +68,12 @@ impl From<LayoutArg> for Layout {
 
 pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     let mut compiled = args.file_access.compile_spec(&args.spec);
+    allow_lints(&mut compiled, &args.allow.rules);
     output.print_diagnostics(&compiled);
-    if compiled.unreadable {
+    if compiled.diagnostics.has_errors() {
         return Exit::Usage;
     }
-    if compiled.diagnostics.has_errors() {
-        return Exit::Findings;
-    }
-    let Some(model) = compiled.take_checked_model() else { return Exit::Findings };
+    let Some(model) = compiled.take_checked_model() else { return Exit::Usage };
     let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
         Ok(secrets) => secrets,
         Err(error) => return output.usage_error(&error),
@@ -82,9 +84,7 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     let result = match (&args.file, &args.out) {
         (Some(path), _) => render_file(&model, &options, path).and_then(|file| match file {
             Some(file) => Ok(output.print_file(&file.bytes)),
-            None => {
-                Ok(output.usage_error(&cachewright_deploy::output::report::unknown_file(path, &all_files()?)))
-            }
+            None => Ok(output.usage_error(report::unknown_file(path, &all_files()?))),
         }),
         (None, Some(dir)) if args.check => {
             all_files().map(|files| args.exit.adjust(check(dir, &model, &files, output)))
@@ -100,26 +100,21 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
 fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
     match tree::write(dir, model, files) {
         Ok(comparison) => {
-            output.eprint(cachewright_deploy::output::report::summary(dir, &comparison));
+            output.eprint(report::summary(dir, &comparison));
             Exit::Clean
         }
-        Err(error) => output.usage_error(&error.to_string()),
+        Err(error) => output.usage_error(error),
     }
 }
 
 fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
     let comparison = match tree::compare(dir, model, files) {
         Ok(comparison) => comparison,
-        Err(error) => return output.usage_error(&error.to_string()),
+        Err(error) => return output.usage_error(error),
     };
     let changes = file_changes(&comparison, model);
-    output.print(cachewright_deploy::output::report::pending_changes(
-        dir,
-        &comparison,
-        &changes,
-        output.stdout_uses_color(),
-    ));
-    output.eprint(cachewright_deploy::output::report::hazard_warnings(dir, &comparison));
+    output.print(report::pending_changes(dir, &comparison, &changes, output.stdout_uses_color()));
+    output.eprint(report::hazard_warnings(dir, &comparison));
     if changes.is_empty() && !comparison.manifest_changed { Exit::Clean } else { Exit::Findings }
 }
 
@@ -128,9 +123,9 @@ pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: 
     let diagnostics = template_diagnostics(errors);
     let secrets = compiled.secret_spans_with(&diagnostics);
     let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
-    output.eprint(cachewright_diagnostic::output::human::render(&diagnostics, &compiled.sources, &options));
+    output.eprint(human::render(&diagnostics, &compiled.sources, &options));
     for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
         output.eprint(format!("error: {error}\n"));
     }
-    Exit::Findings
+    Exit::Usage
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_explain::schema;
 use cachewright_scan::files::{check_can_overwrite, write_atomic};
 use cachewright_servers::catalog::Catalog;
 
@@ -33,11 +34,11 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
         Ok(learned) => learned.unwrap_or_default(),
         Err(exit) => return exit,
     };
-    let text = cachewright_explain::schema::schema(&learned);
+    let text = schema::schema(&learned);
     let Some(path) = &args.out else {
         return output.print_file(text);
     };
-    let written = check_can_overwrite(path, cachewright_explain::schema::is_schema)
+    let written = check_can_overwrite(path, schema::is_schema)
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     match written {
         Ok(()) => {
@@ -56,9 +57,12 @@ fn learned_catalogs(
     output: &mut Output,
 ) -> Result<Vec<Catalog>, Exit> {
     let compiled = file_access.compile_spec(spec);
-    let Some(model) = compiled.model.as_ref().filter(|_| !compiled.diagnostics.has_errors()) else {
-        output.print_diagnostics(&compiled);
-        return Err(if compiled.unreadable { Exit::Usage } else { Exit::Findings });
+    let model = match &compiled.model {
+        Some(model) if !compiled.diagnostics.has_errors() => model,
+        _ => {
+            output.print_diagnostics(&compiled);
+            return Err(Exit::Usage);
+        }
     };
     let servers = model.deployments.iter().map(|deployment| &deployment.target);
     let targets = servers.chain(model.sentinels.iter().map(|sentinels| &sentinels.target));

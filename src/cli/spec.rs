@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
-use cachewright_deploy::local::LocalFleet;
+use cachewright_deploy::local::{LocalFleet, compile};
+use cachewright_diagnostic::Rule;
 use cachewright_lint::Compiled;
+use cachewright_lint::silence::allow_lints;
 use cachewright_model::{Checked, Model};
 use cachewright_render::{Artifact, RenderOptions, render_all};
-use cachewright_scan::files::LocalSecrets;
+use cachewright_scan::files::{LocalSecrets, SecretsFileError};
 use cachewright_scan::input::Input;
 
 use super::args::FileAccessArgs;
@@ -14,10 +16,10 @@ use super::exit::Exit;
 use super::output::Output;
 use crate::cli::clock::today;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Strictness {
-    /// As for `render`.
-    NoErrors,
+#[derive(Clone, Copy)]
+pub(super) enum Strictness<'a> {
+    /// As for `render`: any error is refused, except for those of these lints.
+    NoErrors { allowed: &'a [&'static Rule] },
     /// Only a spec that cannot be resolved is refused, and findings are only printed then.
     AllowLints,
 }
@@ -36,7 +38,7 @@ impl LoadedSpec {
     pub(super) fn load(
         path: &Path,
         file_access: &FileAccessArgs,
-        strictness: Strictness,
+        strictness: Strictness<'_>,
         output: &mut Output,
     ) -> Result<Self, Exit> {
         let input = Input::spec(path, file_access.policy());
@@ -58,24 +60,29 @@ impl LoadedSpec {
     fn new(
         input: Input,
         mut compiled: Compiled,
-        strictness: Strictness,
+        strictness: Strictness<'_>,
         output: &mut Output,
     ) -> Result<Self, Exit> {
-        let is_refused = strictness == Strictness::NoErrors && compiled.diagnostics.has_errors();
+        let is_refused = match strictness {
+            Strictness::NoErrors { allowed } => {
+                allow_lints(&mut compiled, allowed);
+                compiled.diagnostics.has_errors()
+            }
+            Strictness::AllowLints => false,
+        };
         if !is_refused && let Some(model) = compiled.take_checked_model() {
             return Ok(LoadedSpec { model, compiled, local: None, input });
         }
         output.print_diagnostics(&compiled);
-        if compiled.unreadable {
-            return Err(Exit::Usage);
+        if !compiled.unreadable {
+            output.eprint("no server was contacted: fix the errors in the spec first\n");
         }
-        output.eprint("no server was contacted: fix the errors in the spec first\n");
-        Err(Exit::Findings)
+        Err(Exit::Usage)
     }
 
     pub(super) fn into_local(self, output: &mut Output) -> Result<Self, Exit> {
         let fleet = LocalFleet::new(&self.model.name).map_err(|error| output.usage_error(&error))?;
-        let spec = cachewright_deploy::local::compile::compile(&self.input, &self.model, &fleet, today())
+        let spec = compile::compile(&self.input, &self.model, &fleet, today())
             .map_err(|error| output.usage_error(&error))?;
         let mut notes: Vec<_> = spec.notes.iter().collect();
         notes.dedup_by_key(|note| (note.found, note.wanted));
@@ -96,7 +103,7 @@ impl LoadedSpec {
     /// Like [`Self::into_local`], but `up` must have run.
     pub(super) fn into_running_local(self, output: &mut Output) -> Result<Self, Exit> {
         if LocalFleet::new(&self.model.name).is_ok_and(|fleet| !fleet.exists()) {
-            return Err(output.usage_error(&format!(
+            return Err(output.usage_error(format!(
                 "`{}` does not run on this machine: start it with `cachewright up`",
                 self.model.name
             )));
@@ -117,7 +124,7 @@ impl LoadedSpec {
         self.input.name()
     }
 
-    pub(super) fn secrets(&self) -> Result<LocalSecrets, String> {
+    pub(super) fn secrets(&self) -> Result<LocalSecrets, SecretsFileError> {
         self.local
             .as_ref()
             .map_or_else(LocalSecrets::read, |local| Ok(LocalSecrets::in_dir(local.secrets_dir())))

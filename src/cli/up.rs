@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cachewright_deploy::change::Risk;
-use cachewright_deploy::local::LocalFleet;
+use cachewright_deploy::local::{LocalFleet, report};
 use cachewright_deploy::plan::Goal;
 use cachewright_diagnostic::pluralize;
 use cachewright_render::local_clients;
 use clap::ValueEnum;
 
-use super::apply::{self, RunArgs};
-use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, PlainFormat};
+use super::apply::{self, ExecuteArgs, HostArgs, Job, Mode};
+use super::args::{DEFAULT_SPEC, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use super::spec::{LoadedSpec, Strictness};
@@ -34,21 +34,12 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
         Ok(spec) => spec,
         Err(exit) => return exit,
     };
-    let run = RunArgs {
-        dry_run: false,
-        format: PlainFormat::Human,
-        exit: ExitArgs::default(),
-        yes: true,
-        // Nothing here is worth keeping.
-        allow: Risk::value_variants().to_vec(),
-        wait: WAIT,
-        local: true,
-        no_ssh: false,
-        ssh_config: None,
-        file_access: FileAccessArgs::default(),
-        access: ConnectionArgs::default(),
-    };
-    let exit = apply::run(&spec, &[], &run, &|_| Ok(Goal::Everything), output);
+    // Nothing here is worth keeping.
+    let execute = ExecuteArgs { yes: true, accept: Risk::value_variants().to_vec(), wait: WAIT };
+    let hosts = HostArgs::default();
+    let job =
+        Job { selectors: &[], hosts: &hosts, mode: Mode::Execute(&execute), goal: &|_| Ok(Goal::Everything) };
+    let exit = apply::run(&spec, &job, output);
     if let (Exit::Clean, Some(fleet)) = (exit, &spec.local) {
         match local_clients(&spec.model, &fleet.secrets_dir()).map(|files| fleet.write_clients(&files)) {
             Ok(Ok(())) => {}
@@ -56,7 +47,7 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
             Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
         }
         let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
-        output.print(cachewright_deploy::local::report::how_to_connect(&spec.model, fleet, path));
+        output.print(report::how_to_connect(&spec.model, fleet, path));
     }
     exit
 }
@@ -85,7 +76,7 @@ pub(super) fn down(args: &LocalArgs, output: &mut Output) -> Exit {
             ));
             Exit::Clean
         }
-        Ok(Err(error)) => output.usage_error(&format!("cannot remove {}: {error}", fleet.dir.display())),
+        Ok(Err(error)) => output.usage_error(format!("cannot remove {}: {error}", fleet.dir.display())),
         Err(error) => apply::fail(&error, output),
     }
 }

@@ -49,7 +49,10 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
 }
 
 fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError> {
-    let input = read_input(args).map_err(CompareError::Usage)?;
+    let input = match read_input(args) {
+        Ok(input) => input,
+        Err(error) => return Ok(output.usage_error(error)),
+    };
     let request = UpgradeRequest { from: args.release, to: args.to, deployments: &args.deployments };
     let (exit, edited_files) = if input.is_spec() {
         let mut preview = request.preview(&input, today())?;
@@ -70,8 +73,10 @@ fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError
         (print_comparison(&comparison, &args.changes, output), comparison.retagged_files())
     };
     if args.write {
-        let edited_files = edited_files.map_err(CompareError::Usage)?;
-        save_edits(&input.reader, &edited_files).map_err(CompareError::Usage)?;
+        let edited_files = edited_files.map_err(CompareError::Upgrade)?;
+        if let Err(error) = save_edits(&input.reader, &edited_files) {
+            return Ok(output.usage_error(error));
+        }
         for file in edited_files.values() {
             let is_layer = input.is_spec() && file.name != args.spec.to_string_lossy();
             let reminder = if is_layer { "; check all other specs that extend it" } else { "" };
@@ -82,13 +87,13 @@ fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError
 }
 
 /// Reads the input, and rejects options that do not apply to its kind.
-fn read_input(args: &UpgradeArgs) -> Result<Input, String> {
+fn read_input(args: &UpgradeArgs) -> anyhow::Result<Input> {
     if args.write && is_stdin(&args.spec) {
-        return Err("`--write` cannot change standard input: pass the path of the spec".to_owned());
+        anyhow::bail!("`--write` cannot change standard input: pass the path of the spec");
     }
     let input = Input::detect(&args.spec, args.file_access.policy())?;
     if input.is_spec() && args.release.is_some() {
-        return Err("`--version` is for configuration files: a spec has its versions".to_owned());
+        anyhow::bail!("`--version` is for configuration files: a spec has its versions");
     }
     Ok(input)
 }

@@ -16,7 +16,7 @@ pub(super) struct ServerUrl {
 }
 
 /// Builds one endpoint per URL. They are treated as a single deployment, named after the first address.
-pub(super) fn endpoints(urls: &[ServerUrl], args: &ConnectionArgs) -> Result<Vec<Endpoint<'static>>, String> {
+pub(super) fn endpoints(urls: &[ServerUrl], args: &ConnectionArgs) -> anyhow::Result<Vec<Endpoint<'static>>> {
     let mut endpoints: Vec<Endpoint<'_>> = Vec::new();
     for ServerUrl { address, user, has_tls } in urls.iter().cloned() {
         let user = user.or(args.user.clone());

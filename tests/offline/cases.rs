@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use cachewright_test_servers::files::{repo_path, tree, write};
 use serde::Deserialize;
 
 use crate::support::cli::{Run, run_in};
-use crate::support::files::{repo_path, tree, write};
 
 #[derive(Deserialize)]
 struct Case {
@@ -81,6 +81,7 @@ fn scratch_copy(dir: &Path) -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn each_case_has_its_answer_and_its_twin_does_not() {
     let entries = fs::read_dir(repo_path("tests/data/cases")).unwrap();
     let mut failures = Vec::new();

@@ -5,10 +5,10 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use cachewright_test_servers::files::{repo_path, tree};
 use tempfile::TempDir;
 
 use crate::support::cli::{Run, cachewright, capture, run_in};
-use crate::support::files::{repo_path, tree};
 
 const VALID_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"standalone\"\nhosts = [\"a\"]\n";
@@ -101,6 +101,7 @@ fn json_is_one_document_for_all_specs() {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn rendering_twice_gives_the_same_bytes() {
     let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     for (out, example) in [("shop", "examples/shop/production.toml"), ("local", "examples/local/local.toml")]
@@ -131,7 +132,7 @@ fn output_is_complete_or_not_written() {
     let (temp, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
     let out = temp.path().join("out");
     let refused = capture(cachewright().arg("render").arg(&wrong).arg("-o").arg(&out));
-    assert_eq!(refused.code, Some(1));
+    assert_eq!(refused.code, Some(2));
     assert!(!out.exists() && refused.out.is_empty());
 
     // A file has the name of the output directory. Unlike missing permissions, this also fails for root.
@@ -154,26 +155,26 @@ fn output_is_complete_or_not_written() {
 }
 
 #[test]
-fn why_shows_every_kind_of_origin() {
+fn explain_shows_every_kind_of_origin() {
     let shop = repo_path("examples/shop/production.toml");
-    let why = |node: &str, name: &str| {
-        let run = capture(cachewright().arg("why").arg(&shop).args([node, name]));
+    let explain = |node: &str, name: &str| {
+        let run = capture(cachewright().arg("explain").arg(&shop).args([node, name]));
         assert_eq!(run.code, Some(0), "{node} {name}: {}", run.err);
         run.out
     };
-    let profile = why("sessions/cache-a1", "appendfsync");
+    let profile = explain("sessions/cache-a1", "appendfsync");
     assert!(profile.contains("(a profile)") && profile.contains("base.toml:"), "{profile}");
-    let deployment = why("sessions/cache-a1", "maxmemory");
+    let deployment = explain("sessions/cache-a1", "maxmemory");
     assert!(
         deployment.contains("production.toml") && deployment.contains("(the deployment)"),
         "{deployment}"
     );
     assert!(deployment.contains("overrides") && deployment.contains("base.toml"), "{deployment}");
-    let node = why("sessions/cache-c1", "replica-priority");
+    let node = explain("sessions/cache-c1", "replica-priority");
     assert!(node.contains("(the node)") && node.contains("default    100"), "{node}");
-    assert!(why("sessions/cache-a1", "bind").contains("derived from"));
+    assert!(explain("sessions/cache-a1", "bind").contains("derived from"));
     let line_of = |name: &str| {
-        let text = why("sessions/cache-a1", name);
+        let text = explain("sessions/cache-a1", name);
         let location = text.split("set by     ").nth(1).unwrap().split_whitespace().next().unwrap();
         let (file, line) = location.rsplit_once(':').unwrap().0.rsplit_once(':').unwrap();
         let text = std::fs::read_to_string(file).unwrap();
@@ -181,13 +182,13 @@ fn why_shows_every_kind_of_origin() {
     };
     assert_eq!(line_of("dir"), "[redis.sessions]");
     assert!(line_of("aclfile").starts_with("[redis.sessions.users."), "{}", line_of("aclfile"));
-    assert!(why("sessions/cache-a1", "hz").contains("not set: this is the default"));
-    let secret = why("sessions/cache-a1", "masterauth");
+    assert!(explain("sessions/cache-a1", "hz").contains("not set: this is the default"));
+    let secret = explain("sessions/cache-a1", "masterauth");
     assert!(secret.contains("env:REPLICA_PASSWORD"), "{secret}");
-    assert!(why("fragments/cache-a1", "threads").contains("= 4"));
+    assert!(explain("fragments/cache-a1", "threads").contains("= 4"));
     for (node, name) in [("sessions/cache-a9", "hz"), ("sessions/cache-a1", "hzz"), ("cache-a1", "hz")] {
         assert_eq!(
-            capture(cachewright().arg("why").arg(&shop).args([node, name])).code,
+            capture(cachewright().arg("explain").arg(&shop).args([node, name])).code,
             Some(2),
             "{node} {name}"
         );
@@ -263,7 +264,7 @@ fn commands_fall_back_on_the_default_spec() {
     assert!(run("drift").err.contains("there is no cachewright.toml here"));
     run("init cluster");
     for (command, rest) in [
-        ("why", "cache-a1-7000 maxmemory --format json"),
+        ("explain", "catalog/cache-a1-7000 maxmemory --format json"),
         ("render", "catalog/bootstrap.sh"),
         ("place", "--format json"),
     ] {
@@ -285,7 +286,9 @@ fn commands_fall_back_on_the_default_spec() {
 
 #[test]
 fn a_closed_pipe_does_not_panic() {
-    for args in [&["catalog"][..], &["explain"], &["init", "cluster", "-o", "-"], &["--help"]] {
+    for args in
+        [&["explain", "--engine=redis"][..], &["explain"], &["init", "cluster", "-o", "-"], &["--help"]]
+    {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
         let run = capture(cachewright().args(args).stdout(writer));
@@ -335,10 +338,10 @@ fn control_sequences_from_specs_and_servers_are_escaped() {
     for args in [
         &["check", "spec.toml"][..],
         &["check", "spec.toml", "--format", "json"],
-        &["why", "spec.toml", "a"],
-        &["why", "spec.toml", "a", "proc-title-template"],
-        &["why", "spec.toml", "a", "loglevel"],
-        &["why", "spec.toml", "\u{1b}[2J\n::error::x"],
+        &["explain", "spec.toml", "a"],
+        &["explain", "spec.toml", "a", "proc-title-template"],
+        &["explain", "spec.toml", "a", "loglevel"],
+        &["explain", "spec.toml", "\u{1b}[2J\n::error::x"],
     ] {
         let run = capture(cachewright().current_dir(&temp).args(args));
         assert_ne!(run.code, Some(0), "{}", run.combined_output());
@@ -441,7 +444,7 @@ fn endless_files_are_rejected() {
 #[test]
 fn help_text() {
     let mut all = String::new();
-    for command in ["", "check", "import", "render", "why", "explain", "init"] {
+    for command in ["", "check", "import", "render", "plan", "explain", "init"] {
         let args: Vec<&str> = [command, "--help"].into_iter().filter(|arg| !arg.is_empty()).collect();
         let help = capture(cachewright().args(&args).env("COLUMNS", "100"));
         assert_eq!(help.code, Some(0));
@@ -474,8 +477,8 @@ fn secrets_from_the_environment_are_not_rendered() {
         vec!["check".as_ref(), "--format".as_ref(), "json".as_ref(), spec.as_os_str()],
         vec!["render".as_ref(), spec.as_os_str(), "-o".as_ref(), out.as_os_str()],
         vec!["render".as_ref(), spec.as_os_str(), "sessions/cache-a1/users.acl".as_ref()],
-        vec!["why".as_ref(), spec.as_os_str(), "sessions/cache-a1".as_ref()],
-        vec!["why".as_ref(), spec.as_os_str(), "sentinels-main/cache-a1".as_ref()],
+        vec!["explain".as_ref(), spec.as_os_str(), "sessions/cache-a1".as_ref()],
+        vec!["explain".as_ref(), spec.as_os_str(), "sentinels-main/cache-a1".as_ref()],
     ] {
         let run = with_secrets(cachewright().args(&args));
         assert_eq!(run.code, Some(0), "{args:?}: {}", run.err);
@@ -503,7 +506,7 @@ fn secrets_from_the_environment_are_not_rendered() {
     let out = temp.path().join("out");
     let missing =
         with_secrets(cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&out));
-    assert_eq!(missing.code, Some(1));
+    assert_eq!(missing.code, Some(2));
     assert!(
         missing.err.contains("CACHEWRIGHT_TEST_NOT_SET")
             && !missing.combined_output().contains(CANARY)
@@ -511,9 +514,9 @@ fn secrets_from_the_environment_are_not_rendered() {
     );
 }
 
-/// `why` explains Sentinel settings that are set explicitly, derived, or left at their default.
+/// `explain` knows Sentinel settings that are set explicitly, derived, or left at their default.
 #[test]
-fn why_explains_sentinel_settings() {
+fn explain_knows_sentinel_settings() {
     let starter = repo_path("templates/init/sentinel.toml");
     for (setting, expected) in [
         ("down-after-milliseconds", "sessions = 5000"),
@@ -522,7 +525,8 @@ fn why_explains_sentinel_settings() {
         ("failover-timeout", "not set: this is the default"),
         ("port", "port = 26379"),
     ] {
-        let run = capture(cachewright().arg("why").arg(&starter).args(["sentinels-main/cache-a1", setting]));
+        let run =
+            capture(cachewright().arg("explain").arg(&starter).args(["sentinels-main/cache-a1", setting]));
         assert_eq!(run.code, Some(0), "{setting}: {}", run.err);
         assert!(run.out.contains(expected), "{setting}: {}", run.out);
     }
@@ -545,11 +549,12 @@ const REPLICATED_SPEC: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address 
                           replication = { password = { env = \"P\" } }\n";
 
 #[test]
-fn why_does_not_report_an_invalid_value_as_the_default() {
+fn explain_does_not_report_an_invalid_value_as_the_default() {
     let (_dir, path) = spec_dir(&format!("{REPLICATED_SPEC}config = {{ maxmemory-policy = \"lru\" }}\n"));
-    let why = |node: &str, name: &str| capture(cachewright().arg("why").arg(&path).args([node, name]));
-    let wrong = why("u/a", "maxmemory-policy");
-    assert_eq!(wrong.code, Some(1));
+    let explain =
+        |node: &str, name: &str| capture(cachewright().arg("explain").arg(&path).args([node, name]));
+    let wrong = explain("u/a", "maxmemory-policy");
+    assert_eq!(wrong.code, Some(2));
     assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
     assert!(wrong.out.contains("spec.toml:12:") && wrong.out.contains("\"lru\""), "{}", wrong.out);
     let sentinels = "[sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
@@ -557,23 +562,23 @@ fn why_does_not_report_an_invalid_value_as_the_default() {
                      [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = { threads = true }\n";
     let (_dir, other) = spec_dir(&format!("{REPLICATED_SPEC}{sentinels}"));
     for (node, name) in [("m/a", "threads"), ("a-26379", "loglevel"), ("a-26379", "resolve-hostnames")] {
-        let wrong = capture(cachewright().arg("why").arg(&other).args([node, name]));
+        let wrong = capture(cachewright().arg("explain").arg(&other).args([node, name]));
         assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
         assert!(wrong.out.contains("spec.toml:"), "{}", wrong.out);
     }
-    let role = why("u/b", "replicaof").out;
+    let role = explain("u/b", "replicaof").out;
     assert!(role.contains("managed by the servers") && role.contains("`replicaof 10.0.0.1 6379`"), "{role}");
-    assert!(why("u/a", "replicaof").out.contains("is not a replica"));
-    assert_eq!(why("u/a", "user").out, "user  (u/a)\n  not set, and without a default\n");
-    assert!(why("u/a", "timeout").out.contains("not set: this is the default"));
+    assert!(explain("u/a", "replicaof").out.contains("is not a replica"));
+    assert_eq!(explain("u/a", "user").out, "user  (u/a)\n  not set, and without a default\n");
+    assert!(explain("u/a", "timeout").out.contains("not set: this is the default"));
 }
 
 #[test]
-fn why_suggests_nodes_of_the_deployment_that_was_named() {
+fn explain_suggests_nodes_of_the_deployment_that_was_named() {
     let two = VALID_SPEC.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
     let other = "[redis.cart]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
     let (_dir, path) = spec_dir(&format!("{two}{other}"));
-    let run = capture(cachewright().arg("why").arg(&path).arg("carts/a"));
+    let run = capture(cachewright().arg("explain").arg(&path).arg("carts/a"));
     assert_eq!(run.code, Some(2));
     assert!(run.err.contains("carts/a-6379") && run.err.contains("carts/a-6380"), "{}", run.err);
     assert!(!run.err.contains("cart/"), "{}", run.err);
@@ -674,7 +679,7 @@ fn place_moves_as_few_slots_as_possible() {
 
     std::fs::write(&path, "shards = 1").unwrap();
     let run = capture(cachewright().arg("place").arg(&path).arg("-o").arg(&pins));
-    assert!(run.code == Some(1) && run.err.contains("no pins were written"), "{}", run.err);
+    assert!(run.code == Some(2) && run.err.contains("no pins were written"), "{}", run.err);
 }
 
 #[test]
@@ -725,7 +730,7 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     }
     assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml", "--exit-zero"]).0, Some(0));
     write("base.toml", &base.replace("hz = 20", "hz = false"));
-    assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]).0, Some(3));
+    assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]).0, Some(2));
     for (wrong, expected) in [
         ("HEAD:shop.toml", "cannot read `shop.toml`"),
         ("HEAD:../../shop.toml", "outside"),

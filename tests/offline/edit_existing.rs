@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use cachewright_test_servers::files::temp_dir_with;
+
 use crate::support::cli::{run_in, transcript};
-use crate::support::files::temp_dir_with;
 
 fn compose(tag: &str, rest: &str) -> String {
     format!("services:\n  kv:\n    image: redis:{tag}\n    {rest}\n")

@@ -4,12 +4,12 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Output};
 
+use cachewright_test_servers::NOBODY;
+use cachewright_test_servers::files::{set_mode, temp_dir_with};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::NOBODY;
 use crate::support::cli::{cachewright, unprivileged};
-use crate::support::files::{set_mode, temp_dir_with};
 
 /// Comments and a layout that any formatter would change.
 const UNFORMATTED: &str = "# The shop's caches.\r\nformat=1\r\nname   = 'x'\r\n\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\t# one\r\n\
@@ -174,7 +174,7 @@ fn a_file_keeps_its_mode() {
 }
 
 #[test]
-#[ignore = "needs root: run scripts/test --hosts"]
+#[ignore = "needs root: run scripts/test --faults"]
 fn a_file_keeps_its_owner_as_root() {
     let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
     std::os::unix::fs::chown(dir.path().join("x.toml"), Some(NOBODY), Some(NOBODY - 1)).unwrap();

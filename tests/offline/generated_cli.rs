@@ -9,6 +9,7 @@ pub(crate) const COMMANDS: &[&str] = &[
     "check",
     "import",
     "render",
+    "plan",
     "apply",
     "failover",
     "up",
@@ -18,9 +19,7 @@ pub(crate) const COMMANDS: &[&str] = &[
     "graph",
     "diff",
     "upgrade",
-    "why",
     "explain",
-    "catalog",
     "learn",
     "place",
     "init",
@@ -68,7 +67,7 @@ fn the_schema_includes_learned_facts() {
     }
     write("redis.toml", &format!("{facts}io-mode = {{ knd = \"bool\" }}\n"));
     let refused = run_in(dir.path(), &["schema", "spec.toml"]);
-    assert_eq!((refused.code, refused.out.as_str()), (Some(1), ""));
+    assert_eq!((refused.code, refused.out.as_str()), (Some(2), ""));
     assert!(refused.err.contains("knd"), "{}", refused.err);
 }
 
@@ -85,10 +84,10 @@ fn unrelated_files_are_not_overwritten() {
         assert_eq!(std::fs::read(&file).unwrap(), b"name = \"mine\"\n");
     };
     refused(&["schema", "-o", "one.toml"], "one.toml");
-    refused(&["man", "-o", "man1"], "man1/cachewright-why.1");
+    refused(&["man", "-o", "man1"], "man1/cachewright-explain.1");
     assert_eq!(std::fs::read_dir(dir.path().join("man1")).unwrap().count(), 1, "all or nothing");
     // Pages from another version of cachewright are replaced.
-    let page = dir.path().join("man1/cachewright-why.1");
+    let page = dir.path().join("man1/cachewright-explain.1");
     std::fs::remove_file(&page).unwrap();
     assert_eq!(run_in(dir.path(), &["man", "-o", "man1"]).code, Some(0));
     let ours = std::fs::read_to_string(&page).unwrap();

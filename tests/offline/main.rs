@@ -4,6 +4,9 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::format_push_string, clippy::format_collect)]
 
+// Links every crate that declares rules.
+use cachewright as _;
+
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -11,26 +14,16 @@ mod cases;
 mod catalog_cli;
 mod check_formats;
 mod cli;
-mod corpus;
 mod edit_existing;
-mod examples;
+mod exit_codes;
 mod fix;
 mod generated_cli;
 mod hostile;
-mod messages;
-mod mutations;
-mod observed_values;
+mod json_fields;
 mod output;
 mod platforms;
-mod rendered_examples;
-mod report;
 mod repository;
 mod rules;
-mod schema;
-
-// Links every crate that declares rules.
-use cachewright as _;
-
 mod secret_leaks;
 mod templates;
 mod templates_docs;

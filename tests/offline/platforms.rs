@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use cachewright_test_servers::files::{repo_path, tree, write};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::cli::{run_in, transcript};
-use crate::support::files::{repo_path, tree, write};
 
 fn examples() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -115,7 +115,7 @@ fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
 #[test]
 fn rules_apply_to_the_defaults_of_a_service() {
     let resource = "resource \"aws_elasticache_replication_group\" \"jobs\" {\n  engine_version = \"7.1\"\n  node_type = \"cache.m7g.large\"\n}\n";
-    let dir = crate::support::files::temp_dir_with(&[("main.tf", resource)]);
+    let dir = cachewright_test_servers::files::temp_dir_with(&[("main.tf", resource)]);
     let spec = run_in(dir.path(), &["import", "main.tf"]).out;
     assert!(spec.contains("maxmemory-policy = \"volatile-lru\""), "{spec}");
     std::fs::write(
@@ -242,7 +242,7 @@ fn terraform_in_all_its_forms_is_read_without_showing_a_password() {
         (vec![("plan.json", plan("aws_vpc"))], "no Redis"),
     ] {
         let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
-        let dir = crate::support::files::temp_dir_with(&files);
+        let dir = cachewright_test_servers::files::temp_dir_with(&files);
         let output =
             run_in(dir.path(), &["check", if files.len() == 1 { files[0].0 } else { "." }]).combined_output();
         assert!(output.contains(expected) && !output.contains("hunter2"), "{files:?}: {output}");
@@ -291,7 +291,10 @@ fn deeply_nested_terraform_is_no_crash() {
             open.repeat(count),
             close.repeat(count)
         );
-        let run = run_in(crate::support::files::temp_dir_with(&[("main.tf", &text)]).path(), &["check", "."]);
+        let run = run_in(
+            cachewright_test_servers::files::temp_dir_with(&[("main.tf", &text)]).path(),
+            &["check", "."],
+        );
         assert!(
             run.code == Some(3) && run.out.contains("partly-checked"),
             "{open}: {:?} {}",

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Enabled, Rule, RuleGroup};
+use cachewright_test_servers::files::repo_path;
 
 use crate::support::cli::run_in;
-use crate::support::files::repo_path;
 
 /// The linker drops a crate that nothing refers to, and its rules with it.
 #[test]

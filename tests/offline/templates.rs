@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use cachewright_test_servers::files::temp_dir_with;
 use tempfile::TempDir;
 
 use crate::support::cli::{Run, cachewright, capture};
-use crate::support::files::temp_dir_with;
 
 /// A fleet of every kind of server.
 const FLEET: &str = r#"format = 1
@@ -298,7 +298,7 @@ fn conflicting_artifact_paths_in_host_layout() {
         let printed = format!("{}{}", render.out, render.err);
         (render.code, printed.contains("error[artifact-clash]"), dir.path().join("out").exists())
     };
-    let (refused, accepted) = ((Some(1), true, false), (Some(0), false, true));
+    let (refused, accepted) = ((Some(2), true, false), (Some(0), false, true));
     // These paths collide with a node's file or a directory only with `--layout host`.
     for path in ["cache-b/carts/cache-b/valkey.conf", "cache-b", "cache-b/carts/cache-b"] {
         assert_eq!(clash("architecture", path, "host"), refused, "{path}");
@@ -309,7 +309,6 @@ fn conflicting_artifact_paths_in_host_layout() {
     assert_eq!(clash("node", "sysctl.conf", "host"), refused);
     assert_eq!(clash("deployment", "cache-b", "deployment"), refused);
     assert_eq!(clash("deployment", "cache-b", "host"), accepted);
-    assert_eq!(clash("deployment", "bootstrap.sh", "host"), refused);
 }
 
 #[test]

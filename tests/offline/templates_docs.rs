@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use cachewright_test_servers::files::repo_path;
+
 use crate::support::cli::cachewright;
-use crate::support::files::repo_path;
 
 fn page() -> PathBuf {
     repo_path("docs/templates.md")

@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::process::Output;
 
+use cachewright_test_servers::files::temp_dir_with;
+
 use crate::support::cli::cachewright;
-use crate::support::files::temp_dir_with;
 
 const SPEC: &str = r#"format = 1
 name = "shop"

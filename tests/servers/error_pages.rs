@@ -1,26 +1,6 @@
-//! The messages that select a page of `explain` are those of real servers.
-
-use cachewright_servers::errors::{PAGES, fragments};
+//! `explain` finds the page for an error message of a real server.
 
 use crate::support::cli::{cachewright, capture};
-use crate::support::files::repo_path;
-
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn every_fragment_is_in_a_server_binary() {
-    let mut missing: Vec<&str> = PAGES.iter().flat_map(|(_, page)| fragments(page)).collect();
-    assert!(PAGES.iter().all(|(_, page)| fragments(page).next().is_some()));
-    for pattern in ["*/bin/*-server", "*/bin/*-cli", "*/root/usr/bin/*-check-rdb", "*/root/usr/bin/memcached"]
-    {
-        for path in glob::glob(&repo_path(".servers").join(pattern).to_string_lossy()).unwrap() {
-            let mut grep = std::process::Command::new("grep");
-            grep.env("LC_ALL", "C").args(["-aF", "-e", &missing.join("\n")]).arg(path.unwrap());
-            let found = String::from_utf8_lossy(&grep.output().unwrap().stdout).into_owned();
-            missing.retain(|fragment| !found.contains(fragment));
-        }
-    }
-    assert_eq!(missing, [""; 0]);
-}
 
 /// tests/data/error-lines.tsv has lines that the test servers have printed.
 #[test]

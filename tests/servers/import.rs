@@ -12,13 +12,13 @@ use cachewright_render::{RenderOptions, render_all, sha256_hex};
 use cachewright_scan::import::import;
 use cachewright_scan::{ConfigKind, Stack};
 use cachewright_servers::text::conf::{ConfDoc, write_directive};
+use cachewright_test_servers::corpus::Corpus;
+use cachewright_test_servers::fleet::wait_for_replica;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
 
 use crate::support::cli::{cachewright, stdout_and_stderr};
-use crate::support::corpus::Corpus;
-use crate::support::fleet::wait_for_replica;
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers};
 
 const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
 
@@ -132,7 +132,8 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
     let text = std::fs::read_to_string(path).unwrap();
     ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
     let files = Stack::from_memory(&[(&path.to_string_lossy(), &text)]);
-    let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
+    let imported =
+        import("corpus", &files, Some(version.parse().unwrap()), TODAY).map_err(|error| error.to_string())?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked_model() else {
         let titles: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();
@@ -263,7 +264,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
             let value = args.next_if(|next| !next.starts_with('-'));
             if !MEMCACHED_HOST_OPTIONS.contains(&name) {
                 launch = launch.arg(arg);
-                launch = value.into_iter().fold(launch, crate::support::launch::Launch::arg);
+                launch = value.into_iter().fold(launch, cachewright_test_servers::launch::Launch::arg);
             }
         }
         let mut rows = launch.start().memcached_command("stats settings");
@@ -381,7 +382,7 @@ fn running_servers_are_taken_over() {
     assert_eq!(primary.command_text(&["GET", "cart:7"]), "full");
 }
 
-crate::corpus_tests!(
+cachewright_test_servers::corpus_tests!(
     #[ignore = "needs servers: run scripts/test"]
     redis_conf_gives_the_same_server,
     #[ignore = "needs servers: run scripts/test"]

@@ -3,11 +3,12 @@
 use std::path::Path;
 use std::process::Output;
 
+use cachewright_test_servers::fleet::{cluster_nodes, join_into_cluster, replicated, sentinels};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tls::Certificates;
+
 use crate::support::cli::cachewright;
-use crate::support::fleet::{cluster_nodes, join_into_cluster, replicated, sentinels};
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Servers};
-use crate::support::tls::Certificates;
 
 fn run_cli(dir: &Path, args: &[&str]) -> Output {
     let mut command = cachewright();

@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
+use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::servers::{Engine, Servers};
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use regex::Regex;
 
 use crate::support::cli::{BINARY, capture};
-use crate::support::files::{repo_path, tree, write};
-use crate::support::servers::{Engine, Servers};
 
 const SEPARATOR: &str = "--- next command";
 

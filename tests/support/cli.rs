@@ -4,23 +4,34 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use super::files::{set_mode, write};
-use super::{NOBODY, is_root};
+use cachewright_test_servers::files::{set_mode, write};
+use cachewright_test_servers::{NOBODY, is_root};
 
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cachewright");
+
+/// The highest level of logging. Tests for leaked secrets run with it.
+pub(crate) const MOST_VERBOSE: &str = "-vv";
 
 /// The exit code and output of a finished command.
 #[derive(Debug)]
 pub(crate) struct Run {
     pub(crate) code: Option<i32>,
     pub(crate) out: String,
+    /// Without the log.
     pub(crate) err: String,
+    /// The lines of `--verbose`.
+    pub(crate) log: String,
 }
 
 impl Run {
     /// Standard output followed by standard error.
     pub(crate) fn combined_output(&self) -> String {
         format!("{}{}", self.out, self.err)
+    }
+
+    /// Everything that could leak a secret.
+    pub(crate) fn output_and_log(&self) -> String {
+        format!("{}{}{}", self.out, self.err, self.log)
     }
 }
 
@@ -49,7 +60,14 @@ pub(crate) fn unprivileged(dir: &Path) -> Command {
 pub(crate) fn capture(command: &mut Command) -> Run {
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+    let stderr = text(output.stderr);
+    let (log, err) = stderr.split_inclusive('\n').partition(|line| is_log_line(line));
+    Run { code: output.status.code(), out: text(output.stdout), err, log }
+}
+
+fn is_log_line(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    words.next().is_some_and(|time| time.ends_with('s')) && matches!(words.next(), Some("DEBUG" | "TRACE"))
 }
 
 /// Runs `cachewright` in a directory.
@@ -59,7 +77,7 @@ pub(crate) fn run_in(dir: &Path, args: &[&str]) -> Run {
 
 /// The arguments, exit code and output of `cachewright`, for a snapshot.
 pub(crate) fn transcript(dir: &Path, args: &[&str]) -> String {
-    let Run { code, out, err } = run_in(dir, args);
+    let Run { code, out, err, .. } = run_in(dir, args);
     let (args, code) = (args.join(" "), code.unwrap());
     format!("$ cachewright {args}\nexit {code}\n--- standard error\n{err}--- standard output\n{out}")
 }

@@ -5,11 +5,10 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
+use cachewright_test_servers::files::{repo_path, sha256};
+use cachewright_test_servers::tools::{run_successfully, tool_path};
+use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
-
-use super::files::{repo_path, sha256};
-use super::tools::{run_successfully, tool_path};
-use super::wait::until;
 
 /// Docker mounts the cgroups read-only, but systemd needs to create its own.
 const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done

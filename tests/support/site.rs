@@ -6,15 +6,16 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, RwLock};
 
+use cachewright_test_servers::servers::Server;
+use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::wait::until;
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::cli::{BINARY, Run, cachewright, capture};
+use super::cli::{BINARY, MOST_VERBOSE, Run, cachewright, capture};
 use super::hosts::TestHosts;
-use super::servers::Server;
-use super::tls::Certificates;
-use super::tools::run_successfully;
 use super::writer::{Access, Route, Writer};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,7 +84,9 @@ impl Spec {
         let secret = |name: &str| format!("{{ env = \"{name}_{}\" }}", self.secrets);
         let (engine, version, first) = (self.server.engine.name(), self.server.version, self.hosts[0]);
         let mut hosts = self.hosts.clone();
-        hosts.extend(self.sentinels.iter().filter(|_| self.topology == Topology::Sentinel));
+        if self.topology == Topology::Sentinel {
+            hosts.extend(&self.sentinels);
+        }
         hosts.sort_unstable();
         hosts.dedup();
         let hosts: String =
@@ -225,14 +228,16 @@ impl Site {
             names.iter().map(String::as_str).chain(["APP"]).map(|name| (name, password_on_hosts(name))),
         );
         match (&self.hosts, args[0]) {
-            (None, "apply" | "failover" | "drift") => _ = command.arg("--local"),
-            (Some(hosts), "apply" | "failover") if !args.contains(&"--no-ssh") => {
+            (None, "plan" | "apply" | "failover" | "drift") => _ = command.arg("--local"),
+            (Some(hosts), "plan" | "apply" | "failover") if !args.contains(&"--no-ssh") => {
                 _ = command.arg("--ssh-config").arg(hosts.ssh_config());
             }
             (Some(all), "drift") => {
                 command.args(["--user", "admin"]);
-                for (host, port) in self.ports().into_iter().filter(|_| self.spec.uses_host_names) {
-                    command.arg(format!("--via=h{host}:{port}={}:{port}", all.hosts[host - 1].address));
+                if self.spec.uses_host_names {
+                    for (host, port) in self.ports() {
+                        command.arg(format!("--via=h{host}:{port}={}:{port}", all.hosts[host - 1].address));
+                    }
                 }
                 if let Some(files) = &self.certificates {
                     command.args([
@@ -266,8 +271,16 @@ impl Site {
         }
     }
 
+    /// Runs a command with all logging, and checks that it prints no password.
     pub(crate) fn run(&self, args: &[&str]) -> Run {
-        capture(&mut self.command(args))
+        let run = capture(self.command(args).arg(MOST_VERBOSE));
+        let printed = run.output_and_log();
+        let local_files = std::fs::read_dir(self.path("site/secrets")).into_iter().flatten();
+        let mut passwords: Vec<_> =
+            local_files.flat_map(|file| std::fs::read_to_string(file?.path())).collect();
+        passwords.push("password-of-".to_owned());
+        assert!(!passwords.iter().any(|password| printed.contains(password)), "{args:?}:\n{printed}");
+        run
     }
 
     #[track_caller]
@@ -281,8 +294,8 @@ impl Site {
     /// Applies the spec with these risks. Afterwards there must be no drift, and nothing left to do.
     #[track_caller]
     pub(crate) fn apply(&self, risks: &str) -> String {
-        let allow = format!("--allow={risks}");
-        let printed = self.succeed(&["apply", "--yes", &allow][..if risks.is_empty() { 2 } else { 3 }]);
+        let accept = format!("--accept={risks}");
+        let printed = self.succeed(&["apply", "--yes", &accept][..if risks.is_empty() { 2 } else { 3 }]);
         self.succeed(&["drift"]);
         assert_eq!(self.succeed(&["apply"]), "nothing to do\n", "after:\n{printed}");
         printed
@@ -353,17 +366,45 @@ impl Site {
 
     /// The `log` or `pid` of a node on this machine.
     pub(crate) fn unit_file(&self, node: &str, extension: &str) -> String {
+        std::fs::read_to_string(self.unit_path(node, extension)).unwrap()
+    }
+
+    fn unit_path(&self, node: &str, extension: &str) -> PathBuf {
         let address = &self.addresses("cache")[node];
         let (host, port) = address.split_once(':').unwrap();
-        std::fs::read_to_string(self.path(&format!(
+        self.path(&format!(
             "site/units/{host}/{}-cache-{port}.service.{extension}",
             self.spec.server.engine.name()
-        )))
-        .unwrap()
+        ))
     }
 
     pub(crate) fn primaries(&self) -> Vec<String> {
         self.addresses("cache").into_keys().filter(|node| self.info(node, "role") == "master").collect()
+    }
+
+    /// Waits until the replicas have everything that was written so far.
+    #[track_caller]
+    pub(crate) fn wait_for_replicas(&self) {
+        let position = |node: &str| {
+            let offset: u64 = self.info(node, "master_repl_offset").parse().unwrap();
+            (self.info(node, "master_replid"), offset)
+        };
+        let written: BTreeMap<String, u64> = self.primaries().iter().map(|node| position(node)).collect();
+        for node in self.addresses("cache").into_keys() {
+            until("the replica has all writes", || {
+                let (history, offset) = position(&node);
+                written.get(&history).is_some_and(|end| offset >= *end)
+            });
+        }
+    }
+
+    /// Kills a node of `cache` on this machine, and waits until `apply` would see it as stopped.
+    #[track_caller]
+    pub(crate) fn crash(&self, node: &str) {
+        self.signal(node, "KILL");
+        // The server and its children hold a lock on this file until they have exited.
+        let pid_file = std::fs::File::open(self.unit_path(node, "pid")).unwrap();
+        until("the server has exited", || pid_file.try_lock_shared().is_ok());
     }
 
     /// Sends a signal, such as `STOP`, to a node of `cache`.

@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use cachewright_test_servers::wait::until;
 use redis::{Cmd, Connection, ErrorKind, FromRedisValue, RedisResult, ServerErrorKind, TlsCertificates};
-
-use super::wait::until;
 
 /// The number of keys that it writes in turn.
 const KEY_COUNT: usize = 400;

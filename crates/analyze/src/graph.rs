@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_diagnostic::escape;
 use cachewright_diagnostic::output::table::{truncate, truncate_middle};
 use cachewright_live::cluster_nodes;
 use cachewright_model::{AnyNode, HostId, Model, Slots};
@@ -71,8 +72,8 @@ pub fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) -> String
     let drawn = environment().and_then(|mut environment| {
         environment.add_filter("fit", truncate);
         environment.add_filter("fit_name", truncate_middle);
-        environment.add_filter("xml", cachewright_diagnostic::escape::xml);
-        environment.add_filter("mermaid", cachewright_diagnostic::escape::mermaid);
+        environment.add_filter("xml", escape::xml);
+        environment.add_filter("mermaid", escape::mermaid);
         environment.render_str(template, Serde(graph(model, live)))
     });
     // Only built-in templates are used, and tests render them.

@@ -87,8 +87,39 @@ impl Prediction {
     }
 }
 
+/// Why the hit rate cannot be predicted.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PredictionError {
+    #[error("nothing is being evicted")]
+    NoEvictions,
+    #[error("the rendered client reads several keys for each value")]
+    RenderedClient,
+    #[error("it needs an LRU policy, not {policy}")]
+    NotLru { policy: String },
+    #[error("some keys have no TTL and are never evicted")]
+    KeysWithoutTtl,
+    #[error("there are keys outside database 0")]
+    OtherDatabases,
+    #[error("there were fewer than 1,000 reads; try `--for 60s`")]
+    TooFewReads,
+    #[error("evictions and expirations do not match the misses, as they would in a steady cache-aside load")]
+    NotCacheAside,
+    #[error("it was still filling up")]
+    NotFull,
+    #[error("no keys were sampled")]
+    NoSample,
+    #[error("the sample has fewer than 1,000 keys")]
+    SampleTooSmall,
+    #[error("unread keys survive less than 20 seconds")]
+    EvictedTooSoon,
+    #[error("the server itself takes too much of `maxmemory`")]
+    TooMuchOverhead,
+    #[error("on some primaries, {0}")]
+    OnSomePrimaries(Box<PredictionError>),
+}
+
 /// The prediction for the primaries among some nodes, or why none is possible.
-pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, String>> {
+pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, PredictionError>> {
     let primaries = nodes.iter().filter(|node| node.role() == LiveRole::Primary);
     let predictions: Vec<_> =
         primaries.map(|node| LruCache::new(node).map(|cache| cache.predict())).collect();
@@ -96,7 +127,11 @@ pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, S
         return predictions.into_iter().flatten().reduce(Prediction::merge).map(Ok);
     };
     let applies_to_all = predictions.iter().all(|prediction| prediction.as_ref().err() == Some(reason));
-    Some(Err(if applies_to_all { reason.clone() } else { format!("on some primaries, {reason}") }))
+    Some(Err(if applies_to_all {
+        reason.clone()
+    } else {
+        PredictionError::OnSomePrimaries(Box::new(reason.clone()))
+    }))
 }
 
 /// Estimates how long an unread key stays in the cache before it is evicted, as the 90th percentile of the idle times.
@@ -128,50 +163,44 @@ struct LruCache<'s> {
 
 impl<'s> LruCache<'s> {
     /// The cache of a node, or why the method does not apply to it.
-    fn new(node: &'s MeasuredNode<'_>) -> Result<Self, String> {
-        let require = |condition: bool, reason: &str| if condition { Ok(()) } else { Err(reason.to_owned()) };
+    fn new(node: &'s MeasuredNode<'_>) -> Result<Self, PredictionError> {
+        let require = |condition: bool, reason| if condition { Ok(()) } else { Err(reason) };
         let metrics = Metrics::new(node, &[]);
         let (evicted, expired) =
             (metrics.evictions_per_second.unwrap_or(0.0), metrics.expirations_per_second.unwrap_or(0.0));
-        require(evicted > 0.0, "nothing is being evicted")?;
-        require(!node.has_rendered_client(), "the rendered client reads several keys for each value")?;
+        require(evicted > 0.0, PredictionError::NoEvictions)?;
+        require(!node.has_rendered_client(), PredictionError::RenderedClient)?;
         let ((keys, expiring), policy) = (node.total_and_expiring_keys(), node.eviction_policy());
-        require(policy.ends_with("-lru"), &format!("it needs an LRU policy, not {policy}"))?;
+        require(policy.ends_with("-lru"), PredictionError::NotLru { policy: policy.to_owned() })?;
         require(
             policy == "allkeys-lru" || expiring >= MIN_REPRESENTED_FRACTION * keys,
-            "some keys have no TTL and are never evicted",
+            PredictionError::KeysWithoutTtl,
         )?;
         let keys_in_db0 =
             node.info_field("db0").and_then(|line| subfield::<f64>(line, "keys")).unwrap_or(0.0);
-        require(keys_in_db0 >= MIN_REPRESENTED_FRACTION * keys, "there are keys outside database 0")?;
+        require(keys_in_db0 >= MIN_REPRESENTED_FRACTION * keys, PredictionError::OtherDatabases)?;
         let (hits, misses) = metrics.recent_hits_and_misses.unwrap_or_default();
-        require(hits + misses >= MIN_READS, "there were fewer than 1,000 reads; try `--for 60s`")?;
+        require(hits + misses >= MIN_READS, PredictionError::TooFewReads)?;
         let seconds = node.elapsed_seconds();
         // Connection buffers, including ours, cause a few evictions of their own.
         let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used_memory.unwrap_or(f64::MAX);
         let is_cache_aside =
             ((evicted + expired) * seconds - misses).abs() <= TURNOVER_TOLERANCE * misses + displaced;
-        require(
-            is_cache_aside,
-            "evictions and expirations do not match the misses, as they would in a steady cache-aside load",
-        )?;
+        require(is_cache_aside, PredictionError::NotCacheAside)?;
         let was_full = number(&node.first_reading, "used_memory")
             .zip(metrics.memory_limit)
             .is_some_and(|(used, limit)| used > FULL_FRACTION * limit);
-        require(was_full, "it was still filling up")?;
+        require(was_full, PredictionError::NotFull)?;
         let samples = node.samples.as_deref().unwrap_or_default();
-        let last = samples.last().ok_or("no keys were sampled")?;
-        require(last.keys.len() >= MIN_SAMPLED_KEYS, "the sample has fewer than 1,000 keys")?;
-        require(
-            eviction_age_seconds(last) >= MIN_EVICTION_AGE_SECONDS,
-            "unread keys survive less than 20 seconds",
-        )?;
+        let last = samples.last().ok_or(PredictionError::NoSample)?;
+        require(last.keys.len() >= MIN_SAMPLED_KEYS, PredictionError::SampleTooSmall)?;
+        require(eviction_age_seconds(last) >= MIN_EVICTION_AGE_SECONDS, PredictionError::EvictedTooSoon)?;
         let fixed = ["used_memory_startup", "mem_replication_backlog"];
         let (overhead, limit) = (
             fixed.iter().filter_map(|name| node.info_number(name)).sum(),
             metrics.memory_limit.unwrap_or(0.0),
         );
-        require(overhead < MAX_OVERHEAD_FRACTION * limit, "the server itself takes too much of `maxmemory`")?;
+        require(overhead < MAX_OVERHEAD_FRACTION * limit, PredictionError::TooMuchOverhead)?;
         let reads = (hits + misses) / seconds;
         Ok(LruCache {
             samples,

@@ -54,6 +54,7 @@ use cachewright_model::Model;
 use cachewright_model::sizing::{Estimate, estimate};
 use cachewright_model::spec::Date;
 
+pub use self::hit_rate::PredictionError;
 pub(crate) use self::hit_rate::{HitRateEstimate, Prediction};
 pub(crate) use self::metrics::Metrics;
 pub(crate) use self::node::LiveRole;
@@ -69,7 +70,7 @@ pub struct Analysis<'a> {
     /// Totals over all nodes.
     pub metrics: Metrics,
     /// The hit rate with more or less memory, or why it cannot be predicted. `None` if it has no primary.
-    pub prediction: Option<Result<Prediction, String>>,
+    pub prediction: Option<Result<Prediction, PredictionError>>,
     /// What fills the memory of its primaries. `None` if no keys were read.
     pub usage: Option<KeyUsage<'a>>,
     /// The estimated bytes of each keyspace that declares its size, by name.
@@ -114,6 +115,12 @@ impl<'a> NodeAnalysis<'a> {
         rules.sort_unstable();
         diagnostics.sort_by_key(|diagnostic| (diagnostic.level, diagnostic.rule));
         NodeAnalysis { node, metrics: Metrics::new(node, peers), rules, diagnostics }
+    }
+
+    /// Drops these rules and their findings, as if `[lints]` allowed them.
+    pub fn allow(&mut self, rules: &[&Rule]) {
+        self.rules.retain(|(rule, _)| !rules.contains(rule));
+        self.diagnostics.retain(|diagnostic| !rules.contains(&diagnostic.rule));
     }
 
     pub fn worst_problem(&self) -> Option<&Diagnostic> {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_live::{
     ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource, Reading,
-    SampledKey, ServerState, Timeouts, run_concurrently,
+    SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, start_hot_key_tracking,
 };
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Keyspace, Model};
@@ -111,7 +111,7 @@ pub fn measure<'m>(
         options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
     };
     for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
-        cachewright_live::start_hot_key_tracking(server, options.duration, timeouts).await
+        start_hot_key_tracking(server, options.duration, timeouts).await
     }) {
         measurement.nodes[index].hot_keys = started.map(|()| Vec::new());
     }
@@ -222,8 +222,7 @@ pub fn check_configurations(
         endpoints.iter().zip(nodes).filter(|(_, node)| node.server().is_some() && node.is_fully_checked())
     {
         let Ok(server) = &endpoint.connect_options else { continue };
-        let state =
-            cachewright_live::detect_and_observe(server, false, timeouts).unwrap_or_else(NodeState::Unknown);
+        let state = detect_and_observe(server, false, timeouts).unwrap_or_else(NodeState::Unknown);
         let mut stack = Stack::default();
         let Ok(existing) = server_from_state(&mut stack, &server.address, &state) else { continue };
         stack.servers.push(existing);

@@ -1,5 +1,5 @@
 //! Finds what differs from a spec, plans the steps that fix it, and carries them out. This is the work behind
-//! `diff`, `upgrade`, `drift`, `apply`, `failover` and `up`.
+//! `diff`, `upgrade`, `drift`, `plan`, `apply`, `failover` and `up`.
 //!
 //! The clients for running servers are in `cachewright-live`, and the files come from `cachewright-render`.
 //! Reports are returned as text; only the binary prints.

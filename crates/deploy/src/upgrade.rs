@@ -12,6 +12,41 @@ use cachewright_servers::catalog::{Engine, Target, VersionRange, supported_minor
 
 use crate::diff::UpgradeDiagnostics;
 
+/// Why an upgrade cannot be previewed or written.
+#[derive(Debug, thiserror::Error)]
+pub enum UpgradeError {
+    #[error("the spec has no deployment `{name}`; it has {}", quoted(.known))]
+    UnknownDeployment { name: String, known: Vec<String> },
+    #[error("there is no server `{name}`, only {}", quoted(.known))]
+    UnknownServer { name: String, known: Vec<String> },
+    #[error("no deployment of the spec can run {0}")]
+    NoDeploymentCanRun(VersionRange),
+    #[error("none of the servers can run {0}")]
+    NoServerCanRun(VersionRange),
+    #[error("{versions} is a version of {}: write `--to {engine}-{versions}`", .engine.title())]
+    VersionOfOtherEngine { engine: Engine, versions: VersionRange },
+    #[error("say which product you mean: `--to redis-{0}`")]
+    AmbiguousEngine(VersionRange),
+    #[error("which version does `{server}` run now? Add it, for example `--version 7.2`")]
+    UnknownCurrentVersion { server: String },
+    #[error("sentinels and what they watch change to {} together: name {}", .engine.title(), quoted(.names))]
+    MustSwitchTogether { engine: Engine, names: Vec<String> },
+    #[error("{file} has all deployments in one table `{from}`: move those that change to `{to}` by hand")]
+    SharedTable { file: String, from: Engine, to: Engine },
+    #[error("cannot edit the spec: set `version` by hand, and use `cachewright diff`")]
+    CannotEditSpec,
+    #[error(
+        "{file}:{line}:{column}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand"
+    )]
+    CannotEditTag { file: String, line: usize, column: usize },
+    #[error("nothing was written: fix the errors first")]
+    HasErrors,
+}
+
+fn quoted(names: &[String]) -> String {
+    quoted_list(&names.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
 /// A deployment or a sentinel set.
 struct VersionedGroup<'m> {
     /// Its name in reports.
@@ -52,12 +87,12 @@ pub(crate) fn upgrade_edits(
     compiled: &Compiled,
     (to, versions): (Option<Engine>, VersionRange),
     names: &[String],
-) -> Result<Vec<Edit>, String> {
+) -> Result<Vec<Edit>, UpgradeError> {
     let Some(model) = &compiled.model else { return Ok(Vec::new()) };
     let all = groups(model);
     if let Some(unknown) = names.iter().find(|name| !all.iter().any(|group| group.name == **name)) {
-        let known: Vec<&str> = all.iter().map(|group| group.name.as_str()).collect();
-        return Err(format!("the spec has no deployment `{unknown}`; it has {}", quoted_list(&known)));
+        let known = all.iter().map(|group| group.name.clone()).collect();
+        return Err(UpgradeError::UnknownDeployment { name: unknown.clone(), known });
     }
     let mut selected: Vec<_> =
         all.iter().filter(|group| names.is_empty() || names.contains(&group.name)).collect();
@@ -67,7 +102,7 @@ pub(crate) fn upgrade_edits(
         None => is_known_version(group.engine, versions),
     });
     if selected.is_empty() {
-        return Err(format!("no deployment of the spec can run {versions}"));
+        return Err(UpgradeError::NoDeploymentCanRun(versions));
     }
     let mut edits = Vec::new();
     for group in selected.iter().filter(|group| group.versions != versions) {
@@ -81,12 +116,8 @@ pub(crate) fn upgrade_edits(
     let (included, excluded): (Vec<&VersionedGroup<'_>>, Vec<&VersionedGroup<'_>>) =
         all.iter().filter(must_switch_together).partition(|group| is_selected(group));
     if !included.is_empty() && !excluded.is_empty() {
-        let names: Vec<&str> = included.iter().chain(&excluded).map(|group| group.name.as_str()).collect();
-        return Err(format!(
-            "sentinels and what they watch change to {} together: name {}",
-            engine.title(),
-            quoted_list(&names)
-        ));
+        let names = included.iter().chain(&excluded).map(|group| group.name.clone()).collect();
+        return Err(UpgradeError::MustSwitchTogether { engine, names });
     }
     selected.retain(|group| group.engine != engine);
     let sets = model
@@ -114,16 +145,13 @@ fn move_deployments(
     moves_all: bool,
     from: Engine,
     to: Engine,
-) -> Result<Vec<Edit>, String> {
+) -> Result<Vec<Edit>, UpgradeError> {
     let mut edits = Vec::new();
     for (id, source) in compiled.sources.with_ids().filter(|(id, _)| !is_template(compiled, *id)) {
         let text = if is_json(source) { format!("\"{to}\"") } else { to.to_string() };
         for (span, key) in root_key_occurrences(id, source, from.name()) {
             if key.is_none() && !moves_all {
-                return Err(format!(
-                    "{} has all deployments in one table `{from}`: move those that change to `{to}` by hand",
-                    source.name
-                ));
+                return Err(UpgradeError::SharedTable { file: source.name.clone(), from, to });
             }
             if key.is_none_or(|key| keys.contains(&key.as_str())) {
                 edits.push(Edit::Replace { span, text: text.clone() });
@@ -172,16 +200,16 @@ pub(crate) fn target_engine(
     to: Option<Engine>,
     versions: VersionRange,
     engines: &BTreeSet<Engine>,
-) -> Result<Option<Engine>, String> {
+) -> Result<Option<Engine>, UpgradeError> {
     if to.is_some() || engines.iter().any(|engine| is_known_version(*engine, versions)) {
         return Ok(to);
     }
     if let Some(other) = Engine::ALL.into_iter().find(|engine| is_known_version(*engine, versions)) {
-        return Err(format!("{versions} is a version of {}: write `--to {other}-{versions}`", other.title()));
+        return Err(UpgradeError::VersionOfOtherEngine { engine: other, versions });
     }
     // The version is newer than the catalog, which `check` will report.
     match engines.first() {
         Some(engine) if engines.len() == 1 => Ok(Some(*engine)),
-        _ => Err(format!("say which product you mean: `--to redis-{versions}`")),
+        _ => Err(UpgradeError::AmbiguousEngine(versions)),
     }
 }

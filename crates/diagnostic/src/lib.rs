@@ -48,6 +48,7 @@
 //! [`Redaction`] hides secrets: by span in source excerpts, and by value in messages.
 
 pub mod builtin;
+mod duplicates;
 pub mod edits;
 pub mod escape;
 mod fix;
@@ -61,6 +62,7 @@ mod source;
 mod taint;
 mod wording;
 
+pub use self::duplicates::merge_duplicates;
 pub(crate) use self::fix::Fix;
 pub use self::fix::{Applicability, Edit};
 pub use self::help::{ArgLayout, Help, Literal, Notation, SettingsPlace, Suggestion, Syntax};

@@ -1,12 +1,12 @@
-//! The pages of `cachewright explain`: rules, the servers' errors, and the documentation. Installed users have no `docs/`,
-//! so messages refer to these.
+//! The pages in `docs/`: rules, the servers' errors, and guides.
 
+use cachewright_diagnostic::Rule;
 use cachewright_diagnostic::output::table::TextTable;
-use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_servers::{errors, pages};
 use regex::{Captures, Regex};
 
 use super::rules::rule_table;
+use crate::LookupError;
 
 const GUIDES: &[(&str, &str)] = pages! { "":
     "analyze" "apply" "check" "cluster" "diff" "drift" "editor" "guide" "hit-rate" "hosts" "import" "install"
@@ -15,7 +15,7 @@ const GUIDES: &[(&str, &str)] = pages! { "":
 };
 
 /// Tables of all pages. `width` is that of the terminal.
-pub fn list(width: Option<usize>) -> String {
+pub(crate) fn list(width: Option<usize>) -> String {
     let table = |header, pages: &[(&str, &str)], line: usize| {
         let mut table = TextTable::with_header(header);
         for (name, page) in pages {
@@ -25,26 +25,40 @@ pub fn list(width: Option<usize>) -> String {
     };
     let (errors, guides) =
         (table(["ERROR", "MEANING"], errors::PAGES, 2), table(["TOPIC", "TITLE"], GUIDES, 0));
-    [rule_table().render(width), errors, guides].join("\n")
+    let settings = "For the settings of a server, add `--engine ENGINE` or `--version VERSION`.\n";
+    [&rule_table().render(width), &errors, &guides, settings].join("\n")
 }
 
-/// `topic` is the name of a page, optionally with `#SECTION`, or a message of a server.
-pub fn page(topic: &str) -> Result<String, String> {
-    let pages = Rule::all().map(|rule| (rule.name, rule.page)).chain([GUIDES, errors::PAGES].concat());
-    let (name, anchor) = topic.split_once('#').map_or((topic, None), |(name, anchor)| (name, Some(anchor)));
-    let named = pages.clone().find(|(known, _)| known.eq_ignore_ascii_case(name));
-    let Some((name, page)) = named.or_else(|| errors::find(topic)) else {
-        // A log line may hold a secret, so it is not repeated.
-        return Err(match closest_match(topic, pages.map(|(name, _)| name)) {
-            Some(similar) => format!("there is no such topic; did you mean `{similar}`?"),
-            None => "there is no page about this; `cachewright explain` lists all pages, and `cachewright catalog` the settings".to_owned(),
-        });
+/// The name and text of every page.
+fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
+    Rule::all().map(|rule| (rule.name, rule.page)).chain([GUIDES, errors::PAGES].concat())
+}
+
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    all().map(|(name, _)| name)
+}
+
+/// The page `NAME`, or the section `NAME#SECTION`, as Markdown.
+pub(crate) fn by_name(topic: &str) -> Result<Option<String>, LookupError> {
+    let (name, anchor) = match topic.split_once('#') {
+        Some((name, anchor)) => (name, Some(anchor)),
+        None => (topic, None),
     };
-    let text = match anchor.filter(|_| named.is_some()) {
-        Some(anchor) => section(page, anchor).ok_or_else(|| format!("`{name}` has no section `{anchor}`"))?,
+    let Some((name, page)) = all().find(|(known, _)| known.eq_ignore_ascii_case(name)) else {
+        return Ok(None);
+    };
+    let text = match anchor {
+        Some(anchor) => section(page, anchor)
+            .ok_or_else(|| LookupError::NoSection { page: name, anchor: anchor.to_owned() })?,
         None => page.to_owned(),
     };
-    Ok(links_as_commands(&text, name))
+    Ok(Some(links_as_commands(&text, name)))
+}
+
+/// The page that explains an error reply or a log line, as Markdown.
+pub(crate) fn by_message(message: &str) -> Option<String> {
+    let (name, page) = errors::find(message)?;
+    Some(links_as_commands(page, name))
 }
 
 /// The heading with this anchor, and everything below it.
@@ -52,7 +66,9 @@ fn section(page: &str, anchor: &str) -> Option<String> {
     let mut in_code = false;
     let mut lines = page.split_inclusive('\n').map(|line| {
         in_code ^= line.starts_with("```");
-        (line, Some(line.len() - line.trim_start_matches('#').len()).filter(|level| *level > 0 && !in_code))
+        // In a code block, `#` starts a comment.
+        let level = line.len() - line.trim_start_matches('#').len();
+        (line, if level > 0 && !in_code { Some(level) } else { None })
     });
     let (heading, level) = lines.find(|(line, level)| level.is_some() && to_anchor(line) == anchor)?;
     let body = lines.take_while(|(_, other)| other.is_none() || *other > level).map(|(line, _)| line);
@@ -93,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_section_ends_at_the_next_one() {
-        let text = page("drift#through-a-bastion---via").unwrap();
+        let text = by_name("drift#through-a-bastion---via").unwrap().unwrap();
         assert!(text.starts_with("## Through a bastion") && text.contains("# the spec's address"), "{text}");
         assert!(!text.contains("## Accept known drift"), "{text}");
     }
@@ -112,26 +128,11 @@ mod tests {
                     .iter()
                     .find(|(known, _)| *known == name)
                     .map(|(_, text)| links_as_commands(text, name));
-                assert_eq!(page(name).ok(), Some(text.expect(name)), "another page has the name {name}");
-            }
-        }
-    }
-
-    #[test]
-    fn messages_and_pages_refer_only_to_topics_that_exist() {
-        let files = ["src/**/*.rs", "templates/**/*.*", "schemas/*.toml"].into_iter().flat_map(|pattern| {
-            glob::glob(&format!("{}/../../{pattern}", env!("CARGO_MANIFEST_DIR")))
-                .unwrap()
-                .map(Result::unwrap)
-        });
-        let sources = files.filter(|path| !path.ends_with("explain.rs")).flat_map(std::fs::read_to_string);
-        let names = Rule::all()
-            .map(|rule| rule.name)
-            .chain(GUIDES.iter().chain(errors::PAGES).map(|(name, _)| *name));
-        let reference = Regex::new(r"(?-u)cachewright explain ([a-z][\w#-]+)`").unwrap();
-        for text in names.map(|name| page(name).unwrap()).chain(sources) {
-            for found in reference.captures_iter(&text) {
-                assert!(page(&found[1]).is_ok(), "{}", &found[0]);
+                assert_eq!(
+                    by_name(name).unwrap(),
+                    Some(text.expect(name)),
+                    "another page has the name {name}"
+                );
             }
         }
     }

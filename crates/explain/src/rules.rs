@@ -4,10 +4,11 @@ use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diagnostic::{Enabled, Level, Rule, RuleGroup};
 use cachewright_lint::example::Example;
+use cachewright_scan::example;
 
 /// The terminal output of `check` for an example; empty if it has no diagnostics.
 pub fn example_output(example: &Example) -> String {
-    let compiled = cachewright_scan::example::check_page_example(example);
+    let compiled = example::check_page_example(example);
     let secrets = compiled.secret_spans();
     let options = PrintOptions { color: false, redact: &secrets };
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);

@@ -1,14 +1,14 @@
 //! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{
-    Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, Spanned, Syntax, builtin,
+    Diagnostic, Diagnostics, Sources, Span, Spanned, Syntax, builtin, merge_duplicates,
 };
 use cachewright_model::spec::{Date, FileReader, Layers, Spec, secrets};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
-use cachewright_render::RenderError;
+use cachewright_render::{RenderError, RenderOptions, check_templates, render_all};
 use cachewright_servers::catalog::Release;
 
 use crate::{apply_lints, passwords, silence};
@@ -80,9 +80,7 @@ impl Compiled {
             return;
         }
         let Some(checked) = self.checked_model() else { return };
-        let Err(errors) =
-            cachewright_render::render_all(&checked, &cachewright_render::RenderOptions::default())
-        else {
+        let Err(errors) = render_all(&checked, &RenderOptions::default()) else {
             return;
         };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);
@@ -167,7 +165,7 @@ pub fn compile_layers(
     drop(layers.root);
     if let Some(model) = &model {
         diagnostics.append(crate::check(model));
-        diagnostics.append(cachewright_render::check_templates(model));
+        diagnostics.append(check_templates(model));
         apply_lints(model, today, &mut diagnostics);
     }
     let mut compiled = Compiled {
@@ -187,47 +185,6 @@ pub fn compile_layers(
     }
 }
 
-/// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one diagnostic
-/// that names them.
-pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
-    diagnostics.sort();
-    let mut kept: Vec<Diagnostic> = Vec::new();
-    let mut seen: BTreeMap<(&'static Rule, Location), usize> = BTreeMap::new();
-    let mut other_owners: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
-    for diagnostic in diagnostics {
-        // Only a position shows that two findings have the same cause. A name does not.
-        if matches!(diagnostic.location, Location::Named(_)) {
-            kept.push(diagnostic);
-            continue;
-        }
-        let key = (diagnostic.rule, diagnostic.location.clone());
-        match seen.get(&key) {
-            Some(first) if diagnostic.owner.is_some() && kept[*first].owner != diagnostic.owner => {
-                other_owners.entry(*first).or_default().extend(diagnostic.owner);
-            }
-            // Several keys can be missing at one span. Any other repetition has the same cause.
-            Some(first)
-                if diagnostic.rule == builtin::MISSING_KEY && kept[*first].title != diagnostic.title =>
-            {
-                kept.push(diagnostic);
-            }
-            Some(_) => {}
-            None => {
-                seen.insert(key, kept.len());
-                kept.push(diagnostic);
-            }
-        }
-    }
-    for (index, mut deployments) in other_owners {
-        deployments.sort();
-        deployments.dedup();
-        let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
-        let note = format!("the same holds for {}", cachewright_diagnostic::quoted_list(&names));
-        kept[index].notes.push(note);
-    }
-    kept.into_iter().collect()
-}
-
 #[cfg(test)]
 mod tests {
     use cachewright_diagnostic::output::PrintOptions;
@@ -235,7 +192,7 @@ mod tests {
 
     use super::*;
     use crate::example::compile_example;
-    use crate::testing::check_standalone;
+    use crate::testing::{check_memcached, check_standalone};
 
     #[test]
     fn every_missing_key_is_reported() {
@@ -360,5 +317,18 @@ mod tests {
             check_standalone("redis", "7.2", r#"config.user = ["app on", ">hunter2"]"#),
             ["literal-secret"]
         );
+    }
+
+    /// Findings that follow from a misread value are only reported if the finding about the value itself is silenced.
+    #[test]
+    fn misread_values_are_reported_once() {
+        let lints = "[memcached.m.lints]\nreinterpreted-value =";
+        for options in ["memory-limit = \"1gb\"", "memory-limit = \"1gb\"\nmax-item-size = \"2m\""] {
+            assert_eq!(check_memcached("1.6.18", options), ["reinterpreted-value"]);
+            for level in ["{ level = \"allow\", reason = \"x\" }", "\"warn\""] {
+                let rules = check_memcached("1.6.18", &format!("{options}\n{lints} {level}"));
+                assert!(rules.contains(&"contradictory-settings"), "{level}: {rules:?}");
+            }
+        }
     }
 }

@@ -2,6 +2,7 @@
 //! file stays valid for all of them. The caller reads and writes the files.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -144,14 +145,14 @@ struct Overlay<'a> {
 }
 
 impl FileReader for Overlay<'_> {
-    fn read(&self, path: &Path) -> Result<String, String> {
+    fn read(&self, path: &Path) -> io::Result<String> {
         match self.texts.get(&self.files.canonical_path(path)) {
             Some(text) => Ok(text.new.clone()),
             None => self.files.read(path),
         }
     }
 
-    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         self.files.list(dir)
     }
 

@@ -91,8 +91,7 @@ use cachewright_diagnostic::{Diagnostics, Rule};
 use cachewright_model::Model;
 
 pub use self::compile::{
-    CheckedServer, Compiled, compile, compile_layers, compile_modified, merge_duplicates,
-    template_diagnostics,
+    CheckedServer, Compiled, compile, compile_layers, compile_modified, template_diagnostics,
 };
 pub use self::lints::{apply_lints, lint_level};
 

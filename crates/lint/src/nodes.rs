@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Span, Spanned, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology};
+use cachewright_model::{
+    Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Shard, Topology,
+};
 use cachewright_servers::text::sysctl::to_dotted_name;
 use cachewright_servers::value::{StartupError, file_rules, tls_startup_error};
 
@@ -85,7 +87,7 @@ pub(super) fn replica_sets(deployment: &Deployment) -> Vec<Vec<EffectiveConfig<'
             vec![std::iter::once(*primary).chain(others).filter_map(|index| server(&index)).collect()]
         }
         Topology::Cluster { shards } => {
-            let nodes = |shard: &cachewright_model::Shard| {
+            let nodes = |shard: &Shard| {
                 std::iter::once(&shard.primary).chain(&shard.replicas).filter_map(server).collect()
             };
             shards.iter().map(nodes).collect()

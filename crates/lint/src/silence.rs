@@ -84,3 +84,9 @@ fn ignored_rules(line: &str) -> Option<impl Iterator<Item = &str>> {
     }
     Some(names.split(',').map(str::trim).filter(|name| !name.is_empty()))
 }
+
+/// Silences the findings of these rules in a spec, for `--allow`. Only lints can be silenced, because a spec with other
+/// errors cannot be rendered.
+pub fn allow_lints(compiled: &mut Compiled, rules: &[&Rule]) {
+    silence(compiled, |diagnostic, _| diagnostic.rule.is_lint() && rules.contains(&diagnostic.rule));
+}

@@ -34,3 +34,9 @@ pub(crate) fn check_memcached(version: &str, config: &str) -> Vec<&'static str> 
          [memcached.m]\nversion = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
     ))
 }
+
+/// A spec with the keyspace `k`, on a server that holds 100 MB and evicts nothing. `keyspace` continues its table.
+pub(crate) fn keyspace_spec(keyspace: &str) -> String {
+    let config = "config = { maxmemory = \"100mb\", maxmemory-policy = \"noeviction\" }";
+    standalone_spec("redis", "7.0", &format!("{config}\n[keyspaces.k]\ndeployment = \"s\"\n{keyspace}"))
+}

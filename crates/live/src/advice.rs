@@ -2,7 +2,11 @@
 
 use cachewright_model::spec::{Platform, SecretRef};
 
-use crate::{ConnectionDetails, Error, LoginSource, PasswordSource};
+use crate::{ConnectionDetails, Error, LoginSource, PasswordSource, TlsConfigError};
+
+/// For TLS errors whose message already names an option.
+const DEFAULT_TLS_FILES: &str =
+    "without these options, cachewright uses the files that the spec names, if this machine has them";
 
 /// What to do, in one sentence.
 pub fn advice(error: &Error, connection: &ConnectionDetails) -> String {
@@ -20,10 +24,11 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::Timeout => {
             "it hangs, runs a long command, or the network drops its answers. To wait longer, use `--timeout`"
         }
-        Error::Tls(message) if message.contains("--") => {
-            "without these options, cachewright uses the files that the spec names, if this machine has them"
+        Error::Tls(message) if message.contains("--") => DEFAULT_TLS_FILES,
+        Error::TlsConfig(TlsConfigError::NameCheckRequired | TlsConfigError::NoAuthorities) => {
+            DEFAULT_TLS_FILES
         }
-        Error::Tls(_) => {
+        Error::Tls(_) | Error::TlsConfig(_) => {
             "check that it uses TLS on this port. `--cacert`, `--cert` and `--key` set the files to connect with"
         }
         Error::NameMismatch { .. } => {

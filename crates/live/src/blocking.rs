@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use cachewright_diagnostic::io_error_message;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
@@ -27,8 +28,7 @@ impl BlockingConnection {
     }
 
     pub(super) fn with_timeouts(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, ClientError> {
-        let runtime = runtime()
-            .map_err(|error| ClientError::ConnectionLost(cachewright_diagnostic::io_error_message(&error)))?;
+        let runtime = runtime().map_err(|error| ClientError::ConnectionLost(io_error_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, timeouts))?;
         Ok(BlockingConnection { runtime, connection, timeout: timeouts.reply })
     }

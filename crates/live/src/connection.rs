@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use ::redis::aio::AsyncStream;
 use ::redis::{Pipeline, RedisError, Value, parse_redis_value_async};
+use cachewright_diagnostic::io_error_message;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, Take, WriteHalf, split};
 use tokio::net::{TcpStream, UnixStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::command_log::CommandLog;
 use super::tls::{self, PeerCertificate, TlsClient};
 use super::{Address, ConnectOptions, Error};
 
@@ -54,11 +56,20 @@ pub(super) struct Connection {
     /// Kept so that it can be redacted if the server echoes it.
     password: String,
     pub(super) certificate: Option<PeerCertificate>,
+    pub(super) log: CommandLog,
 }
 
 impl Connection {
     /// Sends nothing but the TLS handshake, and fails if the certificate is not trusted.
     pub(super) async fn open(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
+        let start = Instant::now();
+        let result = Self::open_unlogged(server, timeouts).await;
+        let error = result.as_ref().err().map(ToString::to_string);
+        tracing::debug!(error, elapsed = ?start.elapsed(), "{}: connect", server.address);
+        result
+    }
+
+    async fn open_unlogged(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
         let deadline = Instant::now() + timeouts.connect;
         let mut retries = timeouts.retries;
         let tcp = loop {
@@ -69,7 +80,7 @@ impl Connection {
                     sleep(RETRY_DELAY).await;
                 }
                 Err(error) => {
-                    return Err(Error::NoConnection(cachewright_diagnostic::io_error_message(&error)));
+                    return Err(Error::NoConnection(io_error_message(&error)));
                 }
             }
         };
@@ -91,6 +102,7 @@ impl Connection {
             reply_timeout: timeouts.reply,
             password: password.unwrap_or_default().into_owned(),
             certificate,
+            log: CommandLog::new(server),
         })
     }
 
@@ -113,6 +125,7 @@ impl Connection {
         if commands.is_empty() {
             return Ok(());
         }
+        self.log.sent_pipeline(commands);
         self.send(&commands.get_packed_pipeline()).await;
         let first_bytes = self.reader.fill_buf().await?;
         let line = first_bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
@@ -120,7 +133,15 @@ impl Connection {
         let mut decoder = <_>::default();
         for _ in commands.cmd_iter() {
             let reply = parse_redis_value_async(&mut decoder, &mut self.reader).await;
-            replies.push(Ok(reply.map_err(|error| self.read_error(&error, &line))?));
+            let reply = reply.map_err(|error| self.read_error(&error, &line))?;
+            match &reply {
+                Value::ServerError(error) => {
+                    let code = self.redact_password(error.code());
+                    self.log.answered(Some(&code));
+                }
+                _ => self.log.answered(None),
+            }
+            replies.push(Ok(reply));
         }
         Ok(())
     }
@@ -135,9 +156,15 @@ impl Connection {
         }
     }
 
+    /// Sends commands of one line each, which must have no secrets. The caller tells [`Self::log`] about each reply.
+    pub(super) async fn send_lines(&mut self, commands: &[&str]) {
+        self.log.sent(commands.iter().map(|command| (*command).to_owned()));
+        self.send((commands.join("\r\n") + "\r\n").as_bytes()).await;
+    }
+
     /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
     /// its reason.
-    pub(super) async fn send(&mut self, bytes: &[u8]) {
+    async fn send(&mut self, bytes: &[u8]) {
         self.reader.get_mut().set_limit(MAX_REPLY_BYTES);
         if self.writer.write_all(bytes).await.is_ok() {
             let _ = self.writer.flush().await;
@@ -218,7 +245,7 @@ async fn handshake(
     let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {
-        let reason = cachewright_diagnostic::io_error_message(&error);
+        let reason = io_error_message(&error);
         tls_error(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
     })
 }
@@ -231,8 +258,7 @@ fn tls_error(error: &io::Error) -> Option<Error> {
 impl From<io::Error> for Error {
     /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
-        tls_error(&error)
-            .unwrap_or_else(|| Error::ConnectionLost(cachewright_diagnostic::io_error_message(&error)))
+        tls_error(&error).unwrap_or_else(|| Error::ConnectionLost(io_error_message(&error)))
     }
 }
 

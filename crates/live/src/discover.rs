@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cachewright_diagnostic::io_error_message;
 use cachewright_model::hidden_directives;
 use tokio::time::timeout;
 
@@ -20,8 +21,7 @@ pub fn detect_and_observe(
     without_napi_ids: bool,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
-    let runtime =
-        runtime().map_err(|error| Error::NoConnection(cachewright_diagnostic::io_error_message(&error)))?;
+    let runtime = runtime().map_err(|error| Error::NoConnection(io_error_message(&error)))?;
     let state = runtime.block_on(async {
         if server.address.protocol == Protocol::Memcached {
             let state = observe_memcached(server, without_napi_ids, timeouts).await?;
@@ -63,10 +63,11 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
         let count = reply.and_then(|reply| ::redis::from_redis_value::<(String, usize)>(reply.ok()?).ok());
         // Each sentinel subscribes to the channel, so the number of subscribers says how many to wait for.
         let Some((_, count @ 1..)) = count else { return Ok(()) };
-        connection.send(&::redis::cmd("SUBSCRIBE").arg(HELLO_CHANNEL).get_packed_command()).await;
+        connection.send_lines(&[&format!("SUBSCRIBE {HELLO_CHANNEL}")]).await;
         let listen = async {
             while found.len() < count {
                 let line = connection.read_line().await?;
+                connection.log.answered(None);
                 // A hello message has eight fields, and starts with the address of its sentinel.
                 if let [host, port, _, _, _, _, _, _] = line.split(',').collect::<Vec<_>>()[..]
                     && let Ok(port) = port.parse()

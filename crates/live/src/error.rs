@@ -3,6 +3,9 @@
 use cachewright_model::spec::Platform;
 use cachewright_servers::errors;
 
+use crate::TlsConfigError;
+use crate::redis_cloud::CloudError;
+
 /// A failure that affects the whole server, not just one request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -14,6 +17,8 @@ pub enum Error {
     ConnectionLost(String),
     #[error("TLS failed: {0}")]
     Tls(String),
+    #[error("TLS failed: {0}")]
+    TlsConfig(TlsConfigError),
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
     NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and none is known")]
@@ -34,9 +39,22 @@ pub enum Error {
     Unsupported(String),
     #[error("it is on {}, and the spec has no `managed.endpoint`", .0.title())]
     NoEndpoint(Platform),
-    /// The API of a managed service failed, or did not report the cache.
-    #[error("{0}")]
-    Service(String),
+    #[error(transparent)]
+    Service(ServiceError),
+}
+
+/// The API of a managed service failed, or did not report the cache.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ServiceError {
+    #[error(transparent)]
+    Api(#[from] CloudError),
+    /// `title` is that of the first diagnostic.
+    #[error("cannot interpret what the service reports: {}", .title.as_deref().unwrap_or_default())]
+    InvalidReport { title: Option<String> },
+    #[error("{} reports no cache of this name that cachewright can read", .0.title())]
+    NotFound(Platform),
+    #[error("several caches have this name; on Redis Cloud, set `managed.subscription`")]
+    Ambiguous,
 }
 
 fn describe_names(names: &[String]) -> String {
@@ -75,6 +93,7 @@ impl Error {
             | Error::NoEndpoint(_)
             | Error::Service(_)
             | Error::Tls(_)
+            | Error::TlsConfig(_)
             | Error::NameMismatch { .. } => ErrorKind::Unreachable,
             Error::Timeout => ErrorKind::Timeout,
             Error::NoAuth | Error::WrongPass(_) => ErrorKind::WrongPassword,

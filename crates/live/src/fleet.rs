@@ -266,7 +266,7 @@ impl TlsClients {
         let mut clients = BTreeMap::new();
         for node in nodes {
             let Some(spec) = declared_tls(node) else { continue };
-            let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::Tls);
+            let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::TlsConfig);
             clients.entry(node.group_dir()).or_insert_with(make);
         }
         TlsClients(clients)

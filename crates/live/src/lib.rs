@@ -18,7 +18,7 @@
 //! # Modules
 //!
 //! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
-//! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it.
+//! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
 //! - `server_state`, `sentinel`, [`memcached`], `identity`, `cluster_nodes`, `refusals`: the parsed replies.
 //! - `discover`: servers without a spec, and their peers.
 //! - `reading`, `keys`: counters and key samples, for `analyze`.
@@ -43,6 +43,7 @@
 pub mod advice;
 mod blocking;
 mod cluster_nodes;
+mod command_log;
 mod connection;
 mod discover;
 mod error;
@@ -72,7 +73,7 @@ use std::time::Duration;
 pub use self::cluster_nodes::{ClusterNode, cluster_nodes};
 pub use self::connection::Timeouts;
 pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers};
-pub use self::error::{Error, ErrorKind};
+pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
     FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, observe_node,
     renamed_commands, run_concurrently,
@@ -91,7 +92,8 @@ pub(crate) use self::sentinel::observe_sentinel;
 pub use self::sentinel::{PrimaryPeers, SentinelState};
 pub use self::server_state::{InfoFields, LiveSettings, ServerState, observe_server};
 pub use self::tls::{
-    EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsSettings, crypto_provider, valid_until,
+    EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsConfigError, TlsSettings, crypto_provider,
+    valid_until,
 };
 
 /// The connect and reply timeout of the synchronous clients.

@@ -1,7 +1,9 @@
 //! Chooses each node's login: from the command line, or else from the spec.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
+use cachewright_model::{
+    AnyNode, Deployment, Login, Node, Sentinel, SentinelSet, Setting, SettingValue, User,
+};
 use cachewright_servers::catalog::sentinel::behaviour;
 use cachewright_servers::text::acl::Sensitive;
 
@@ -37,7 +39,7 @@ impl LoginSource {
         LoginSource { user, password: source(reference.clone()) }
     }
 
-    fn from_observer(login: &cachewright_model::Login, access: &FleetAccess<'_>) -> Self {
+    fn from_observer(login: &Login, access: &FleetAccess<'_>) -> Self {
         let user = login.user.as_ref().map(|user| user.value.clone());
         LoginSource::from_spec(user, &login.password.value, access)
     }

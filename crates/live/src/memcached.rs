@@ -37,7 +37,7 @@ pub(crate) async fn observe_memcached(
     let mut connection = Connection::open(server, timeouts).await?;
     let certificate = connection.certificate.take();
     let requests = async {
-        connection.send(b"version\r\nstats\r\n").await;
+        connection.send_lines(&["version", "stats"]).await;
         let identity = identity(&mut connection).await?;
         let stats = stat_lines(&mut connection).await?;
         let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
@@ -54,7 +54,7 @@ pub(super) async fn read_counters(
 ) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, timeouts).await?;
     let requests = async {
-        connection.send(b"version\r\nstats\r\nstats slabs\r\n").await;
+        connection.send_lines(&["version", "stats", "stats slabs"]).await;
         let identity = identity(&mut connection).await?;
         let mut stats = stat_lines(&mut connection).await?;
         stats.extend(stat_lines(&mut connection).await?);
@@ -78,8 +78,10 @@ impl MemcachedClient {
     /// Sends a command that has a one-line reply.
     pub fn command(&mut self, line: &str) -> Result<String, ClientError> {
         let reply = self.0.block_on(async |connection| {
-            connection.send(format!("{line}\r\n").as_bytes()).await;
-            connection.read_line().await
+            connection.send_lines(&[line]).await;
+            let reply = connection.read_line().await?;
+            connection.log.answered(None);
+            Ok(reply)
         })?;
         let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| reply.starts_with(word));
         if is_error { Err(ClientError::Rejected(reply)) } else { Ok(reply) }
@@ -87,7 +89,7 @@ impl MemcachedClient {
 
     pub fn identity(&mut self) -> Result<Identity, ClientError> {
         self.0.block_on(async |connection| {
-            connection.send(b"version\r\n").await;
+            connection.send_lines(&["version"]).await;
             identity(connection).await
         })
     }
@@ -107,13 +109,14 @@ impl MemcachedClient {
 /// Reads the reply to `version`.
 async fn identity(connection: &mut Connection) -> Result<Identity, Error> {
     let line = connection.read_line().await?;
+    connection.log.answered(None);
     let version = line.strip_prefix("VERSION ").and_then(|version| version.parse().ok());
     let version = version.ok_or_else(|| classify_error(connection, &line))?;
     Ok(Identity { engine: Engine::Memcached, version, fork: None, is_sentinel: false })
 }
 
 async fn settings(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
-    connection.send(b"stats settings\r\n").await;
+    connection.send_lines(&["stats settings"]).await;
     stat_lines(connection).await
 }
 
@@ -123,6 +126,7 @@ async fn stat_lines(connection: &mut Connection) -> Result<BTreeMap<String, Stri
     loop {
         let line = connection.read_line().await?;
         if line == "END" {
+            connection.log.answered(None);
             return Ok(stat_lines);
         }
         let row = line.strip_prefix("STAT ").ok_or_else(|| classify_error(connection, &line))?;

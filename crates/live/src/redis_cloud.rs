@@ -118,6 +118,32 @@ struct Subscription {
     id: i64,
 }
 
+/// Why an account could not be read. A rejected base URL is not kept, because it may contain a login.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CloudError {
+    #[error("set both {KEY_VARIABLE} and {SECRET_VARIABLE}")]
+    MissingKey,
+    #[error("{URL_VARIABLE} is not a URL")]
+    InvalidUrl,
+    #[error("{URL_VARIABLE} must not contain a login")]
+    LoginInUrl,
+    #[error("{URL_VARIABLE} must begin with https://, because the requests contain the keys")]
+    InsecureUrl,
+    /// `message` comes from the HTTP client.
+    #[error("GET {url}: {message}")]
+    Transport { url: String, message: String },
+    #[error("GET {url}: {status}; check {KEY_VARIABLE} and {SECRET_VARIABLE}")]
+    Unauthorized { url: String, status: StatusCode },
+    #[error("GET {url}: {status}")]
+    Status { url: String, status: StatusCode },
+    #[error("GET {url}: the response is not a JSON object")]
+    NotJson { url: String },
+    #[error("GET {path}: the response does not have the documented form")]
+    UnexpectedResponse { path: String },
+    #[error("GET {path}: it lists more than {MAX_DATABASES} databases")]
+    TooManyDatabases { path: String },
+}
+
 pub struct CloudClient {
     agent: ureq::Agent,
     url: String,
@@ -126,23 +152,21 @@ pub struct CloudClient {
 
 impl CloudClient {
     /// `None` if neither key is set. `timeout` limits each request.
-    pub fn from_environment(timeout: Duration) -> Result<Option<Self>, String> {
+    pub fn from_environment(timeout: Duration) -> Result<Option<Self>, CloudError> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let keys = match [KEY_VARIABLE, SECRET_VARIABLE].map(variable) {
             [None, None] => return Ok(None),
             [Some(key), Some(secret)] => Sensitive([key, secret]),
-            _ => return Err(format!("set both {KEY_VARIABLE} and {SECRET_VARIABLE}")),
+            _ => return Err(CloudError::MissingKey),
         };
         let url = variable(URL_VARIABLE).unwrap_or_else(|| DEFAULT_URL.to_owned());
-        let uri: Uri = url.parse().map_err(|_| format!("{URL_VARIABLE} is not a URL"))?;
+        let uri: Uri = url.parse().map_err(|_| CloudError::InvalidUrl)?;
         if url.contains('@') {
-            return Err(format!("{URL_VARIABLE} must not contain a login"));
+            return Err(CloudError::LoginInUrl);
         }
         let is_local = uri.host().is_some_and(is_loopback);
         if uri.scheme_str() != Some("https") && !is_local {
-            return Err(format!(
-                "{URL_VARIABLE} must begin with https://, because the requests contain the keys"
-            ));
+            return Err(CloudError::InsecureUrl);
         }
         let roots = rustls_native_certs::load_native_certs().certs;
         let tls = TlsConfig::builder()
@@ -166,7 +190,7 @@ impl CloudClient {
         }))
     }
 
-    pub fn account(&self) -> Result<Account, String> {
+    pub fn account(&self) -> Result<Account, CloudError> {
         let mut databases = Vec::new();
         for (prefix, is_essentials) in [("", false), ("/fixed", true)] {
             for Subscription { id } in self.list(&format!("{prefix}/subscriptions"), "subscriptions")? {
@@ -187,7 +211,7 @@ impl CloudClient {
     }
 
     /// Asks until a page has nothing new, because the server may send fewer than it is asked for.
-    fn databases(&self, path: &str) -> Result<Vec<Database>, String> {
+    fn databases(&self, path: &str) -> Result<Vec<Database>, CloudError> {
         let mut all: Vec<Database> = Vec::new();
         while all.len() < MAX_DATABASES {
             let response = self.get(&format!("{path}?offset={}&limit={PAGE_SIZE}", all.len()))?;
@@ -200,25 +224,26 @@ impl CloudClient {
             }
             all.append(&mut page);
         }
-        Err(format!("GET {path}: it lists more than {MAX_DATABASES} databases"))
+        Err(CloudError::TooManyDatabases { path: path.to_owned() })
     }
 
-    fn list<T: DeserializeOwned>(&self, path: &str, field: &str) -> Result<Vec<T>, String> {
+    fn list<T: DeserializeOwned>(&self, path: &str, field: &str) -> Result<Vec<T>, CloudError> {
         parse(&self.get(path)?[field], path)
     }
 
-    fn get(&self, path: &str) -> Result<Value, String> {
-        let failed = |reason: &dyn std::fmt::Display| format!("GET {}{path}: {reason}", self.url);
+    fn get(&self, path: &str) -> Result<Value, CloudError> {
+        let url = format!("{}{path}", self.url);
+        let failed =
+            |error: ureq::Error| CloudError::Transport { url: url.clone(), message: error.to_string() };
         let mut waits = RETRY_SECONDS.into_iter();
         loop {
             let [key, secret] = &self.keys.0;
-            let request = self
-                .agent
-                .get(format!("{}{path}", self.url))
-                .header("x-api-key", key)
-                .header("x-api-secret-key", secret);
-            let mut response =
-                request.header("accept", "application/json").call().map_err(|error| failed(&error))?;
+            let request = self.agent.get(&url).header("x-api-key", key).header("x-api-secret-key", secret);
+            let start = std::time::Instant::now();
+            let response = request.header("accept", "application/json").call();
+            let code = response.as_ref().ok().map(|response| response.status().as_u16());
+            tracing::debug!(status = code, elapsed = ?start.elapsed(), "Redis Cloud: GET {path}");
+            let mut response = response.map_err(failed)?;
             let status = response.status();
             let is_limited = status == StatusCode::TOO_MANY_REQUESTS;
             let is_retried =
@@ -232,23 +257,23 @@ impl CloudClient {
                 continue;
             }
             if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
-                return Err(failed(&format!("{status}; check {KEY_VARIABLE} and {SECRET_VARIABLE}")));
+                return Err(CloudError::Unauthorized { url, status });
             } else if !status.is_success() {
-                return Err(failed(&status));
+                return Err(CloudError::Status { url, status });
             }
-            let body = response.body_mut().read_to_vec().map_err(|error| failed(&error))?;
+            let body = response.body_mut().read_to_vec().map_err(failed)?;
             return serde_json::from_slice(&body)
                 .ok()
                 .filter(Value::is_object)
-                .ok_or_else(|| failed(&"the response is not a JSON object"));
+                .ok_or(CloudError::NotJson { url });
         }
     }
 }
 
 /// The API leaves out empty lists. The parser's message is not used, because it quotes values.
-fn parse<T: DeserializeOwned>(list: &Value, path: &str) -> Result<Vec<T>, String> {
+fn parse<T: DeserializeOwned>(list: &Value, path: &str) -> Result<Vec<T>, CloudError> {
     let parsed = Option::<Vec<T>>::deserialize(list);
     parsed
         .map(Option::unwrap_or_default)
-        .map_err(|_| format!("GET {path}: the response does not have the documented form"))
+        .map_err(|_| CloudError::UnexpectedResponse { path: path.to_owned() })
 }

@@ -3,13 +3,24 @@
 use cachewright_diagnostic::closest_match;
 use cachewright_model::{AnyNode, Model, SentinelSet};
 
+/// Why selectors do not resolve to nodes.
+#[derive(Debug, thiserror::Error)]
+pub enum SelectError {
+    #[error("the spec declares no server")]
+    NoServers,
+    #[error("the spec has nothing called `{selector}`; did you mean `{suggestion}`?")]
+    Misspelled { selector: String, suggestion: String },
+    #[error("the spec has nothing called `{selector}`; its deployments are {}", .groups.join(", "))]
+    NotFound { selector: String, groups: Vec<String> },
+}
+
 /// The selected nodes, in spec order. An empty list selects all nodes.
-pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
+pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, SelectError> {
     // A managed service has one address, so its first node stands for all.
     let is_hidden = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, node) if deployment.managed.is_some() && deployment.nodes[0].id != node.id);
     let all: Vec<AnyNode<'m>> = AnyNode::all(model).filter(|node| !is_hidden(node)).collect();
     if all.is_empty() {
-        return Err("the spec declares no server".to_owned());
+        return Err(SelectError::NoServers);
     }
     let names = |node: &AnyNode<'_>| {
         [node.group_dir(), node.name(), format!("@{}", model.host(node.host()).name.value)]
@@ -17,10 +28,7 @@ pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'
     for selector in selectors {
         if !all.iter().any(|node| names(node).contains(selector)) {
             let known: Vec<String> = all.iter().flat_map(names).collect();
-            return Err(format!(
-                "the spec has nothing called `{selector}`; {}",
-                hint(selector, &known, &all)
-            ));
+            return Err(unknown_selector(selector, &known, &all));
         }
     }
     let wanted =
@@ -29,7 +37,10 @@ pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'
 }
 
 /// Like [`nodes`], but a deployment also selects the sentinels that monitor it.
-pub fn nodes_with_sentinels<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
+pub fn nodes_with_sentinels<'m>(
+    model: &'m Model,
+    selectors: &[String],
+) -> Result<Vec<AnyNode<'m>>, SelectError> {
     let sentinel_sets = model.sentinels.iter().filter(|sentinel_set| {
         model.monitored_deployments(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name))
     });
@@ -40,7 +51,7 @@ pub fn nodes_with_sentinels<'m>(model: &'m Model, selectors: &[String]) -> Resul
     nodes(model, &selectors)
 }
 
-fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
+fn unknown_selector(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> SelectError {
     // `cache-a1` may be meant as the host `@cache-a1` or the node `sessions/cache-a1`.
     let as_host = format!("@{selector}");
     let node_suffix = format!("/{selector}");
@@ -48,11 +59,13 @@ fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
     let suggestion =
         exact.map(String::as_str).or_else(|| closest_match(selector, known.iter().map(String::as_str)));
     match suggestion {
-        Some(suggestion) => format!("did you mean `{suggestion}`?"),
+        Some(suggestion) => {
+            SelectError::Misspelled { selector: selector.to_owned(), suggestion: suggestion.to_owned() }
+        }
         None => {
             let mut groups: Vec<String> = all.iter().map(AnyNode::group_dir).collect();
             groups.dedup();
-            format!("its deployments are {}", groups.join(", "))
+            SelectError::NotFound { selector: selector.to_owned(), groups }
         }
     }
 }

@@ -39,6 +39,32 @@ impl fmt::Debug for TlsSettings {
     }
 }
 
+/// Why [`TlsSettings`] cannot be used. The strings are messages from rustls, whose errors are not `Eq`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum TlsConfigError {
+    #[error(
+        "`--no-verify-name` needs your own certificate authority, `--cacert FILE`: those of the system \
+         sign certificates for anyone"
+    )]
+    NameCheckRequired,
+    #[error("this machine has no certificate authorities: name one with --cacert")]
+    NoAuthorities,
+    #[error("a certificate authority cannot be used: {0}")]
+    InvalidAuthority(String),
+    #[error("the certificate authorities cannot be used: {0}")]
+    UnusableAuthorities(String),
+    #[error("{description}: the file has no certificate in PEM format")]
+    NoCertificate { description: &'static str },
+    #[error("{description}: could not read the file: {message}")]
+    InvalidPem { description: &'static str, message: String },
+    #[error("could not read the client's key: {0}")]
+    InvalidKey(String),
+    #[error("certificate and key of the client do not match: {0}")]
+    KeyMismatch(String),
+    #[error("{0}")]
+    ProtocolVersions(String),
+}
+
 /// A TLS configuration that can be shared between connections.
 #[derive(Debug, Clone)]
 pub struct TlsClient {
@@ -52,19 +78,17 @@ pub fn crypto_provider() -> Arc<CryptoProvider> {
 }
 
 impl TlsClient {
-    pub fn new(settings: &TlsSettings) -> Result<Self, String> {
+    pub fn new(settings: &TlsSettings) -> Result<Self, TlsConfigError> {
         let provider = crypto_provider();
         if settings.skip_name_check && settings.ca_certs.is_none() {
-            return Err("`--no-verify-name` needs your own certificate authority, `--cacert FILE`: those of the system \
-                        sign certificates for anyone"
-                .to_owned());
+            return Err(TlsConfigError::NameCheckRequired);
         }
         let authorities = if settings.insecure {
             None
         } else {
             let roots = Arc::new(roots(settings.ca_certs.as_deref())?);
             let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
-            Some(verifier.map_err(|error| format!("the certificate authorities cannot be used: {error}"))?)
+            Some(verifier.map_err(|error| TlsConfigError::UnusableAuthorities(error.to_string()))?)
         };
         let verifier = Verifier {
             provider: Arc::clone(&provider),
@@ -73,17 +97,17 @@ impl TlsClient {
         };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?
+            .map_err(|error| TlsConfigError::ProtocolVersions(error.to_string()))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let config = match (&settings.certificate, &settings.key) {
             (Some(certificate), Some(key)) => {
                 let chain = certificates(certificate, "the client's certificate")?;
                 let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|error| format!("could not read the client's key: {error}"))?;
+                    .map_err(|error| TlsConfigError::InvalidKey(error.to_string()))?;
                 builder
                     .with_client_auth_cert(chain, key)
-                    .map_err(|error| format!("certificate and key of the client do not match: {error}"))?
+                    .map_err(|error| TlsConfigError::KeyMismatch(error.to_string()))?
             }
             _ => builder.with_no_client_auth(),
         };
@@ -108,14 +132,14 @@ impl TlsClient {
     }
 }
 
-fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, String> {
+fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, TlsConfigError> {
     let mut roots = RootCertStore::empty();
     match authorities {
         Some(pem) => {
             for certificate in certificates(pem, "the certificate authorities")? {
                 roots
                     .add(certificate)
-                    .map_err(|error| format!("a certificate authority cannot be used: {error}"))?;
+                    .map_err(|error| TlsConfigError::InvalidAuthority(error.to_string()))?;
             }
         }
         None => {
@@ -124,19 +148,20 @@ fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, String> {
         }
     }
     if roots.is_empty() {
-        return Err("this machine has no certificate authorities: name one with --cacert".to_owned());
+        return Err(TlsConfigError::NoAuthorities);
     }
     Ok(roots)
 }
 
-fn certificates(pem: &[u8], description: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+fn certificates(
+    pem: &[u8],
+    description: &'static str,
+) -> Result<Vec<CertificateDer<'static>>, TlsConfigError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match read {
-        Ok(list) if list.is_empty() => {
-            Err(format!("{description}: the file has no certificate in PEM format"))
-        }
+        Ok(list) if list.is_empty() => Err(TlsConfigError::NoCertificate { description }),
         Ok(list) => Ok(list),
-        Err(error) => Err(format!("{description}: could not read the file: {error}")),
+        Err(error) => Err(TlsConfigError::InvalidPem { description, message: error.to_string() }),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Traces a node's settings to their origins, for `cachewright why`. `cachewright-explain` formats the result.
+//! Traces a node's settings to their origins, for `cachewright explain NODE`. `cachewright-explain` prints the result.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_servers::catalog;

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, merge_duplicates};
 
 use crate::spec::{self, MemoryFiles, Spec};
 use crate::{Model, lower_layers};
 
 pub(crate) struct Lowered {
     pub(crate) model: Option<Model>,
-    /// In source order.
+    /// In source order. Each cause appears once.
     pub(crate) diagnostics: Diagnostics,
     pub(crate) sources: Sources,
 }
@@ -20,8 +20,7 @@ pub(crate) fn lower_spec(text: &str, others: &[(&str, &str)]) -> Lowered {
     let mut diagnostics = Diagnostics::default();
     let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);
     let model = lower_layers(&mut layers, Some(&files), |_| (), &mut diagnostics);
-    diagnostics.sort();
-    Lowered { model, diagnostics, sources: layers.sources }
+    Lowered { model, diagnostics: merge_duplicates(diagnostics), sources: layers.sources }
 }
 
 pub(crate) fn diagnose(text: &str) -> Vec<Diagnostic> {

@@ -1,13 +1,14 @@
-//! The script that forms a cluster.
+//! bootstrap.sh, which forms a cluster from new servers.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Deployment, Shard, Slots};
+use cachewright_model::{Deployment, Shard, Slots, Topology};
 use serde::Serialize;
 
-use super::bootstrap::{case_arm, client_binary, quote_for_assignment, tls_only};
-use super::endpoint::meet_address;
+use super::artifact::{InstallPolicy, SCRIPT_MODE};
+use super::endpoint::{client_binary, meet_address};
 use super::error::RenderErrorKind;
-use super::renderer::Renderer;
+use super::renderer::{FileLocation, Renderer};
+use super::start_script::quote_for_assignment;
 
 /// The context of `bootstrap-cluster.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
@@ -26,8 +27,20 @@ struct ClusterScript<'a> {
     names: bool,
 }
 
+/// Adds the script, if the deployment is a cluster.
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
+    let Topology::Cluster { shards } = &deployment.topology else { return };
+    let location = FileLocation { dir: &deployment.name, node: None, file: "bootstrap.sh" };
+    match script(renderer, deployment, shards) {
+        Ok(text) => {
+            renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
+        }
+        Err(error) => renderer.add_error(location, error),
+    }
+}
+
 /// Writes a script. Nodes are numbered from 1: every shard's initial primary, then every shard's replicas.
-pub(super) fn script(
+fn script(
     renderer: &Renderer<'_>,
     deployment: &Deployment,
     shards: &[Shard],
@@ -66,12 +79,25 @@ pub(super) fn script(
         deployment: &comment_text(&deployment.name),
         deployment_word: quote_for_assignment(&deployment.name)?,
         client: client_binary(deployment.target.engine),
-        tls: tls_only(deployment),
+        tls: deployment.tls.is_some_and(|tls| !tls.has_plain_port),
         nodes,
         arms,
         names,
     };
     renderer.templates.render("bootstrap-cluster.sh.j2", data)
+}
+
+/// One arm of the script's `case` over its nodes: variables and their values, quoted for sh.
+fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<String, RenderErrorKind> {
+    let mut text = format!("        {number})");
+    for (name, value) in variables {
+        text.push(' ');
+        text.push_str(name);
+        text.push('=');
+        text.push_str(&quote_for_assignment(value)?);
+    }
+    text.push_str(" ;;\n");
+    Ok(text)
 }
 
 /// Slots as CLUSTER NODES prints them.

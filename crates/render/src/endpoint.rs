@@ -1,9 +1,17 @@
 //! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
 
 use cachewright_model::{Deployment, Node, SettingValue};
+use cachewright_servers::catalog::Engine;
 
 /// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
 pub(super) const BUS_PORT_OFFSET: u16 = 10_000;
+
+pub const fn client_binary(engine: Engine) -> &'static str {
+    match engine {
+        Engine::Valkey => "valkey-cli",
+        Engine::Redis | Engine::Memcached => "redis-cli",
+    }
+}
 
 /// The value of a port setting; `None` if it is unset, zero or out of range.
 pub fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {

@@ -14,7 +14,7 @@ const HOSTS: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0
                      b = { address = \"10.0.0.2\" }\nc = { address = \"10.0.0.3\" }\n";
 const STANDALONE: &str =
     "[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\", \"c\"]\n";
-const REPLICATED: &str = "[redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nconfig.protected-mode = false\n";
+const CLUSTER: &str = "[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 0\nsurvives = \"nothing\"\nconfig.protected-mode = false\n";
 
 fn model(text: &str) -> Checked<Model> {
     let files = MemoryFiles::new(&[("shop.toml", text)]);
@@ -248,9 +248,11 @@ fn sysctl_values_cannot_inject_lines() {
 
 #[test]
 fn host_layout_has_a_dir_per_host() {
-    let files = render_by_host(&format!("{HOSTS}{REPLICATED}")).unwrap();
+    let files = render_by_host(&format!("{HOSTS}{CLUSTER}")).unwrap();
     let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
-    for path in ["a/s/a/redis.conf", "b/s/b/redis-s-6379.service", "s/bootstrap.sh", "manifest.json"] {
+    for path in
+        ["a/s/a-6379/redis.conf", "b/s/b-6379/redis-s-6379.service", "s/bootstrap.sh", "manifest.json"]
+    {
         assert!(paths.contains(&path), "{path} in {paths:?}");
     }
     assert!(files.is_sorted_by(|a, b| a.path < b.path));
@@ -258,16 +260,16 @@ fn host_layout_has_a_dir_per_host() {
     let json: serde_json::Value = serde_json::from_slice(&manifest.bytes).unwrap();
     assert_eq!(json["files"][0]["path"], files[0].path.as_str());
     let options = RenderOptions { layout: Layout::Host, ..RenderOptions::default() };
-    let model = model(&format!("{HOSTS}{REPLICATED}"));
+    let model = model(&format!("{HOSTS}{CLUSTER}"));
     for file in &files {
         assert_eq!(render_file(&model, &options, &file.path).unwrap().as_ref(), Some(file));
     }
-    assert_eq!(render_file(&model, &options, "s/a/redis.conf").unwrap(), None);
+    assert_eq!(render_file(&model, &options, "s/a-6379/redis.conf").unwrap(), None);
 }
 
 #[test]
 fn host_and_deployment_cannot_share_a_dir() {
-    let spec = format!("{HOSTS}{REPLICATED}").replace("[redis.s]", "[redis.a]");
+    let spec = format!("{HOSTS}{CLUSTER}").replace("[redis.s]", "[redis.a]");
     let name = "a".to_owned();
     assert_eq!(render_by_host(&spec).unwrap_err(), [RenderErrorKind::HostDirConflict { name }]);
     // A standalone deployment has no deployment-level files, so nothing conflicts.
@@ -277,9 +279,8 @@ fn host_and_deployment_cannot_share_a_dir() {
 
 #[test]
 fn a_path_cannot_be_both_file_and_dir() {
-    let spec = format!("{HOSTS}{REPLICATED}")
-        .replace("a = {", "\"bootstrap.sh\" = {")
-        .replace("\"a\"", "\"bootstrap.sh\"");
+    let pin = r#"pins."bootstrap.sh" = { host = "a", port = 6379, shard = 1, role = "primary" }"#;
+    let spec = format!("{HOSTS}{CLUSTER}{pin}\n");
     let errors: Vec<RenderErrorKind> = render_all(&model(&spec), &RenderOptions::default())
         .unwrap_err()
         .into_iter()

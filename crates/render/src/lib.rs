@@ -59,7 +59,7 @@
 //! | `server_conf`, `sentinel_conf`, `users_acl`, `memcached` | the configuration of the servers |
 //! | `start_script` | the variables of `templates/start.sh`, which is a plain script |
 //! | `unit`, `memcached_unit`, `sysconfig`, `sysctl` | systemd units, and the other files that a host needs |
-//! | `bootstrap`, `cluster_script`, `replicas_script` | the scripts that set up a cluster or replication |
+//! | `cluster_script` | `bootstrap.sh`, which forms a new cluster |
 //! | `containers` | Compose and Kubernetes, which run on the usual node files through `templates/container.sh` |
 //! | `managed` | Terraform for ElastiCache, and request bodies for Redis Cloud |
 //! | [`platform_commands`] | the commands that apply the output of those platforms |
@@ -70,7 +70,6 @@
 mod artifact;
 mod artifacts;
 mod block;
-mod bootstrap;
 mod bytes;
 mod clients;
 mod cluster_script;
@@ -89,7 +88,6 @@ mod memcached_unit;
 mod node_layout;
 pub mod platform_commands;
 mod renderer;
-mod replicas_script;
 mod secret;
 mod sentinel_conf;
 mod sentinel_lines;
@@ -110,13 +108,12 @@ use cachewright_model::spec::Platform;
 use cachewright_model::{Checked, Model, SecretSource};
 
 pub use self::artifact::{Artifact, InstallPolicy};
-pub use self::bootstrap::client_binary;
 pub use self::bytes::{Bytes, sha256_hex};
 pub use self::clients::{PYTHON_DIR, local_clients};
 pub(crate) use self::containers::{COMPOSE_FILE, workloads};
 pub use self::containers::{image, project_name};
 pub use self::data::{RECORDS, RecordDoc};
-pub use self::endpoint::{meet_address, port_setting, text_setting};
+pub use self::endpoint::{client_binary, meet_address, port_setting, text_setting};
 pub use self::error::RenderError;
 pub use self::managed::dataset_gigabytes;
 pub(crate) use self::managed::{CLOUD_DIR, terraform_variable};
@@ -200,7 +197,7 @@ fn render_selected<'a>(
         server_conf::emit(&mut renderer, deployment);
         users_acl::emit(&mut renderer, deployment);
         if deployment.platform() == Platform::Hosts {
-            bootstrap::emit(&mut renderer, deployment);
+            cluster_script::emit(&mut renderer, deployment);
             unit::emit(&mut renderer, deployment);
         }
     }

@@ -4,6 +4,7 @@
 
 use cachewright_model::Setting;
 use cachewright_model::spec::SecretRef;
+use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::sentinel::survives_rewrite;
 
 use super::artifact::{SecretLocation, SecretSlot};
@@ -78,10 +79,6 @@ impl SentinelLines {
     }
 }
 
-fn unrepresentable(
-    what: &str,
-    secret: Option<&SecretRef>,
-    cause: cachewright_servers::text::Unrepresentable,
-) -> RenderErrorKind {
+fn unrepresentable(what: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> RenderErrorKind {
     RenderErrorKind::Unrepresentable { what: what.to_owned(), secret: secret.cloned(), cause }
 }

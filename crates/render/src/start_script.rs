@@ -7,9 +7,10 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
 use cachewright_servers::catalog::directive;
+use cachewright_servers::text::Unrepresentable;
+use cachewright_servers::text::shell::quote;
 
 use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot, WORLD_READABLE_MODE};
-use super::bootstrap::quote_for_assignment;
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
 use super::node_layout::{NodeLayout, logs_to_standard_stream};
@@ -241,4 +242,13 @@ fn port_moves<'d>(renderer: &Renderer<'_>, deployments: impl IntoIterator<Item =
     }
     moves.retain(|(old, _)| !in_use.contains(old));
     list(moves.iter().map(|((address, old), new)| format!("{address} {old} {new}")))
+}
+
+/// Quotes a value for a shell assignment. Even plain words get quotes, because shellcheck reads `deployment=jobs` as
+/// a forgotten `$( )`.
+pub(super) fn quote_for_assignment(value: &str) -> Result<String, RenderErrorKind> {
+    let unrepresentable = |cause: Unrepresentable| RenderErrorKind::unrepresentable(value, cause);
+    let quoted = quote(value).map_err(unrepresentable)?;
+    let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());
+    Ok(if is_safe { quoted.into_owned() } else { format!("'{quoted}'") })
 }

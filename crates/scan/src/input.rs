@@ -12,8 +12,35 @@ use cachewright_servers::catalog::Release;
 
 use super::discover::{Discovery, discover};
 use super::existing::check_stack;
-use crate::files::{self, AccessPolicy, ConfinedReader, Excludes};
-use crate::{ExistingServer, Loader, Stack};
+use crate::files::{self, AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
+use crate::{ExistingServer, Loader, Stack, UnsupportedFormat};
+
+/// Why a path from the command line is not a usable input.
+#[derive(Debug, thiserror::Error)]
+pub enum InputError {
+    #[error("cannot read {path}: {error}")]
+    Read { path: PathBuf, error: FileError },
+    /// `REVISION:PATH` could not be opened.
+    #[error(transparent)]
+    Revision(FileError),
+    #[error("{path}: cannot read {format}; {}", .format.help(.path))]
+    UnsupportedFormat { path: PathBuf, format: UnsupportedFormat },
+    #[error("cannot read {0}: its format is not recognized")]
+    UnknownFormat(PathBuf),
+    #[error("{0} is empty: did the command before it fail?")]
+    EmptyPipe(PathBuf),
+    #[error("{0} describes a managed service: convert it with `cachewright import` first")]
+    ManagedService(PathBuf),
+    #[error("{0} is not the configuration of a server")]
+    NotServerConfig(PathBuf),
+    /// `title` is that of the first diagnostic, which may say why.
+    #[error(
+        "no Redis, Valkey or memcached server found in {}{}",
+        .paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>().join(", "),
+        .title.as_ref().map(|title| format!(": {title}")).unwrap_or_default()
+    )]
+    NoServers { paths: Vec<PathBuf>, title: Option<String> },
+}
 
 pub struct Input {
     name: PathBuf,
@@ -33,27 +60,24 @@ impl Input {
     }
 
     /// Reads an input of any kind.
-    pub fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
+    pub fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
         Input::spec(path, policy).with_servers()
     }
 
     /// Like [`Self::detect`], but `path` may also be `REVISION:PATH`.
-    pub fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, String> {
+    pub fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
         let (reader, name) =
-            ConfinedReader::for_revision_or_path(path, policy).map_err(|error| error.to_string())?;
+            ConfinedReader::for_revision_or_path(path, policy).map_err(InputError::Revision)?;
         Input { name, reader, stack: Stack::default() }.with_servers()
     }
 
-    fn with_servers(mut self) -> Result<Self, String> {
+    fn with_servers(mut self) -> Result<Self, InputError> {
         let paths = [self.name.clone()];
         let found = discover(&self.reader, &paths, &Excludes::default());
         if found.named_specs.is_empty() {
             self.stack = merge_stacks(found, &self.reader, &paths)?;
             if self.is_spec() {
-                return Err(format!(
-                    "{} describes a managed service: convert it with `cachewright import` first",
-                    self.name.display()
-                ));
+                return Err(InputError::ManagedService(self.name));
             }
         }
         Ok(self)
@@ -87,20 +111,20 @@ impl Input {
 }
 
 /// Reads the servers in files and directories as one stack. Fails if there are paths, but no servers.
-pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, String> {
+pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, InputError> {
     read_stack_with(&ConfinedReader::for_inputs(paths, policy), paths)
 }
 
-fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {
     merge_stacks(discover(reader, paths, &Excludes::default()), reader, paths)
 }
 
-fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, String> {
+fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {
     if let Some(error) = found.errors.into_iter().next() {
         return Err(error);
     }
     if let Some(spec) = found.named_specs.first() {
-        return Err(format!("{} is not the configuration of a server", spec.display()));
+        return Err(InputError::NotServerConfig(spec.clone()));
     }
     // Spans must refer to one set of sources, so the groups are read again.
     let files = reader.server_config_reader();
@@ -116,14 +140,10 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
         loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));
     }
     if servers.is_empty() && !loader.has_caches() && !paths.is_empty() {
-        let names: Vec<_> =
-            paths.iter().map(|path| ConfinedReader::input_name(path).to_string_lossy()).collect();
-        let reason = loader.diagnostics.iter().next().map(|diagnostic| format!(": {}", diagnostic.title));
-        return Err(format!(
-            "no Redis, Valkey or memcached server found in {}{}",
-            names.join(", "),
-            reason.unwrap_or_default()
-        ));
+        return Err(InputError::NoServers {
+            paths: paths.iter().map(|path| ConfinedReader::input_name(path).to_owned()).collect(),
+            title: loader.diagnostics.iter().next().map(|diagnostic| diagnostic.title.clone()),
+        });
     }
     Ok(loader.finish(servers))
 }
@@ -143,7 +163,7 @@ pub fn check_command(
 }
 
 /// Writes edited specs back to the files that they were read from.
-pub fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, EditedFile>) -> Result<(), String> {
+pub fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, EditedFile>) -> Result<(), WriteError> {
     files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
 }
 

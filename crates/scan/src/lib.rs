@@ -40,7 +40,7 @@
 //!                 └──► managed ─────────────────────┘
 //! ```
 //!
-//! 1. `discover` walks the tree, and groups the files that belong together. `format` and `kind` recognize a file, and
+//! 1. `files::walk` lists the files, and `discover` groups those that belong together. `format` and `kind` recognize a file, and
 //!    `unsupported` recognizes those that define a server but that we cannot read.
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` turns
@@ -96,8 +96,8 @@ pub(crate) use self::format::InputFormat;
 pub use self::kind::ConfigKind;
 pub use self::loader::Stack;
 pub(crate) use self::loader::{FileKind, Loader, ReadError, RepositoryFiles, normalize};
+pub use self::managed::{EngineDefaultsError, engine_defaults, stack_from_account};
 pub(crate) use self::managed::{ManagedCache, is_elasticache_input};
-pub use self::managed::{engine_defaults, stack_from_account};
 pub(crate) use self::readers::compose::{compose_projects, is_compose_override, is_default_compose_file};
 pub use self::readers::live::server_from_state;
 pub use self::server::ExistingServer;
@@ -106,4 +106,4 @@ pub(crate) use self::to_spec::{
     ImportedInstance, SpecDraft, as_text, assume_primary_addresses, build_skeleton, find_server,
     read_memcached_options, same_value, set_path, set_path_with_span, single_server_spec, source_span,
 };
-pub(crate) use self::unsupported::UnsupportedFormat;
+pub use self::unsupported::UnsupportedFormat;

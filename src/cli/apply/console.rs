@@ -4,9 +4,10 @@ use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use cachewright_deploy::apply::Console;
-use cachewright_deploy::plan::{Step, Unmet};
+use cachewright_deploy::plan::{Step, Unmet, report};
 use cachewright_diagnostic::pluralize;
 
+use crate::cli::logging;
 use crate::cli::output::Output;
 
 /// Shorter waits are normal, and not worth a line.
@@ -57,7 +58,7 @@ impl Console for Terminal<'_> {
     fn confirm(&mut self, steps: &[Step]) -> bool {
         self.end_line();
         let title = if self.finished == 0 { "Plan" } else { "\nThe plan has grown" };
-        self.output.print(cachewright_deploy::plan::report::human(title, steps, self.output.human_options()));
+        self.output.print(report::human(title, steps, self.output.human_options()));
         if self.yes || !std::io::stdin().is_terminal() {
             return self.yes;
         }
@@ -77,13 +78,13 @@ impl Console for Terminal<'_> {
 
     fn started(&mut self, step: &Step) {
         self.end_line();
-        self.output.print(format!(
-            "{}: {} ...",
-            step.group,
-            cachewright_deploy::plan::report::describe(step)
-        ));
+        self.output.print(format!("{}: {} ...", step.group, report::describe(step)));
         (self.is_line_open, self.is_in_step) = (true, true);
         self.reported.clear();
+        // The log would continue this line.
+        if logging::is_enabled() {
+            self.end_line();
+        }
     }
 
     fn finished(&mut self, _: &Step, elapsed: Duration) {

@@ -36,7 +36,7 @@ pub(in crate::cli) fn access<'s>(
     spec: &LoadedSpec,
     nodes: &[AnyNode<'_>],
     secrets: &'s LocalSecrets,
-) -> Result<FleetAccess<'s>, String> {
+) -> anyhow::Result<FleetAccess<'s>> {
     let password = password_from_env();
     let login = (args.user.is_some() || password.is_some()).then(|| LoginOverride {
         user: args.user.clone(),
@@ -73,12 +73,12 @@ fn redis_cli_tls_args(args: &TlsArgs) -> Vec<String> {
 }
 
 /// Reads the certificate and key files that the arguments name.
-pub(in crate::cli) fn read_tls_settings(args: &TlsArgs) -> Result<TlsSettings, String> {
+pub(in crate::cli) fn read_tls_settings(args: &TlsArgs) -> anyhow::Result<TlsSettings> {
     let read = |path: &Option<PathBuf>| match path {
         None => Ok(None),
         Some(path) => match read_cli_file(path) {
             Ok(bytes) => Ok(Some(bytes)),
-            Err(error) => Err(format!("cannot read {}: {error}", path.display())),
+            Err(error) => Err(anyhow::anyhow!("cannot read {}: {error}", path.display())),
         },
     };
     Ok(TlsSettings {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cachewright_deploy::drift::baseline::Baseline;
 use cachewright_deploy::drift::report::DriftReport;
-use cachewright_diagnostic::output::PrintOptions;
+use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diagnostic::pluralize;
 use cachewright_model::spec::secrets;
 use cachewright_scan::files::{read_cli_file, write_atomic};
@@ -26,9 +26,9 @@ pub(super) enum Abort {
     Reported(Exit),
 }
 
-impl From<String> for Abort {
-    fn from(message: String) -> Self {
-        Abort::Usage(message)
+impl<E: std::fmt::Display> From<E> for Abort {
+    fn from(error: E) -> Self {
+        Abort::Usage(error.to_string())
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
                 .flat_map(|(id, source)| secrets::secret_spans_in_layer(id, source))
                 .collect();
             let options = PrintOptions { color: output.stderr_uses_color(), redact: &redact };
-            output.eprint(cachewright_diagnostic::output::human::render(&diagnostics, &sources, &options));
+            output.eprint(human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }
     }
@@ -71,7 +71,7 @@ pub(super) fn write(
     previous: Option<&Baseline>,
     report: &DriftReport<'_>,
     output: &mut Output,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     let (text, count) = Baseline::generate(
         previous,
         report.model,

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 
 use cachewright_deploy::change::DriftTotals;
 use cachewright_deploy::drift::report::{AppliedBaseline, DriftReport};
-use cachewright_deploy::drift::{DriftOptions, ServiceReport, detect};
+use cachewright_deploy::drift::{DriftOptions, ServiceReport, detect, report};
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient};
 use cachewright_live::select;
@@ -43,8 +43,8 @@ pub(super) struct DriftArgs {
     format: LiveFormat,
 
     /// Also list expected changes that need no action, such as a new primary after a failover
-    #[arg(long, short)]
-    verbose: bool,
+    #[arg(long)]
+    all: bool,
 
     /// Also count expected changes as drift, such as a new primary after a failover
     #[arg(long, value_name = "WHAT", value_parser = ["moved"])]
@@ -58,11 +58,6 @@ pub(super) struct DriftArgs {
     /// reasons of what it still accepts
     #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "format"])]
     write_baseline: Option<PathBuf>,
-
-    /// Copies of the hosts' files, as DIR/HOST/PATH-ON-THE-HOST (what `rsync -R` and ansible's `fetch` make): shows what
-    /// has not been rolled out, needs a restart, or would be lost at the next one
-    #[arg(long, value_name = "DIR", value_parser = super::args::direct_path)]
-    files: Option<PathBuf>,
 
     /// For ElastiCache: a file or directory with the output of `aws elasticache describe-*`. Can be repeated
     #[arg(long, value_name = "PATH")]
@@ -102,15 +97,11 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
     let selected = select::nodes(model, &args.selectors)?;
     let secrets = spec.secrets()?;
     let access = access::access(&args.access, spec, &selected, &secrets)?;
-    if let Some(dir) = args.files.as_ref().filter(|dir| !dir.is_dir()) {
-        return Err(Abort::Usage(format!("there is no folder {}", dir.display())));
-    }
     let baseline = baseline::read(args, output)?;
     let queried_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let services = read_services(args, &selected)?;
     let drift_options = DriftOptions {
         services: &services,
-        host_files_dir: args.files.as_deref(),
         baseline: baseline.as_ref().map(|(_, baseline)| baseline),
         today: today(),
     };
@@ -133,25 +124,25 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
         deny_expected,
         queried_at,
     };
-    let options = HumanOptions { verbose: args.verbose, ..output.human_options() };
+    let options = HumanOptions { verbose: args.all, ..output.human_options() };
     let totals = DriftTotals::new(&drift.nodes, deny_expected);
     if let Some(path) = &args.write_baseline {
-        output.print(cachewright_deploy::drift::report::render_unchecked(&report, options));
+        output.print(report::render_unchecked(&report, options));
         baseline::write(path, drift_options.baseline, &report, output)?;
         return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
-    let text = cachewright_deploy::drift::report::emit(&report, args.format, options);
+    let text = report::emit(&report, args.format, options);
     match args.format {
         // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         LiveFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
-    output.eprint(cachewright_deploy::drift::report::warnings(&report));
+    output.eprint(report::warnings(&report));
     Ok(args.exit.adjust(exit_code_for_totals(&totals)))
 }
 
 /// Reads the managed services that the selected nodes are on, if there are files or keys for them.
-fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> Result<Vec<ServiceReport>, String> {
+fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<Vec<ServiceReport>> {
     let mut services = Vec::new();
     if !args.aws.is_empty() {
         let stack = read_stack(&args.aws, args.file_access.policy())?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use anyhow::anyhow;
 use cachewright_diagnostic::closest_match;
 use cachewright_live::{Address, declared_address};
 use cachewright_model::{AnyNode, Model};
@@ -14,7 +15,7 @@ use super::super::args::{Via, parse_address_pair};
 type AddressOverride = (String, (Address, Address));
 
 /// Maps a node's address in the spec to the address to connect to instead. Fails if an override matches no node.
-pub(super) fn address_overrides(args: &[Via], model: &Model) -> Result<BTreeMap<String, Address>, String> {
+pub(super) fn address_overrides(args: &[Via], model: &Model) -> anyhow::Result<BTreeMap<String, Address>> {
     let mut list: Vec<AddressOverride> = Vec::new();
     for arg in args {
         match arg {
@@ -36,16 +37,16 @@ pub(super) fn address_overrides(args: &[Via], model: &Model) -> Result<BTreeMap<
             errors.push(format!("{location}: `{from}` is already mapped to another address"));
         }
     }
-    if errors.is_empty() { Ok(addresses) } else { Err(errors.join("\nerror: ")) }
+    if errors.is_empty() { Ok(addresses) } else { Err(anyhow!(errors.join("\nerror: "))) }
 }
 
-fn read_override_file(path: &Path) -> Result<Vec<AddressOverride>, String> {
+fn read_override_file(path: &Path) -> anyhow::Result<Vec<AddressOverride>> {
     let name = path.display();
     let text = read_cli_file(path)
         .and_then(|bytes| Ok(String::from_utf8(bytes)?))
-        .map_err(|error| format!("cannot read {name}: {error}"))?;
+        .map_err(|error| anyhow!("cannot read {name}: {error}"))?;
     let (list, errors) = parse_override_lines(&name.to_string(), &text);
-    if errors.is_empty() { Ok(list) } else { Err(errors.join("\nerror: ")) }
+    if errors.is_empty() { Ok(list) } else { Err(anyhow!(errors.join("\nerror: "))) }
 }
 
 /// Reads lines `ADDRESS=ADDRESS`, and ignores empty lines and comments. Returns the errors separately.

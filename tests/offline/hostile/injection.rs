@@ -4,11 +4,11 @@ use std::io::{BufReader, Write};
 use std::net::TcpListener;
 use std::process::Command;
 
+use cachewright_test_servers::tools::run_successfully;
 use pulldown_cmark::{Event, Options, Parser, Tag};
 use serde_json::json;
 
 use super::{Checkout, SECRET, SPEC, spec_with_template};
-use crate::support::tools::run_successfully;
 
 const KEYSPACE: &str = "users.app = { passwords = { env = 'APP' }, keyspaces = ['carts'] }\n\
                         [keyspaces.carts]\ndeployment = 'cache'\nkey = 'cart:{id:int}'\nttl = '1h'\n";
@@ -29,7 +29,7 @@ fn the_spec_name_cannot_become_python() {
     let name = r"'app coding:raw_unicode_escape \u000aprint(31337)#'";
     checkout.write("shop.toml", &(SPEC.replace("\"shop\"", name) + KEYSPACE));
     checkout.assert_prints("check shop.toml", 1, "shop.toml:2:8");
-    checkout.run("render shop.toml clients/python/app/__init__.py", 1);
+    checkout.run("render shop.toml clients/python/app/__init__.py", 2);
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn diff_reports_a_value_that_cannot_be_escaped() {
     let checkout = Checkout::new();
     checkout.write("old.toml", SPEC);
     checkout.write("new.toml", &format!(r"{SPEC}data-dir = '/srv/a\b'"));
-    checkout.assert_prints("diff old.toml new.toml", 3, "cannot be written to");
+    checkout.assert_prints("diff old.toml new.toml", 2, "cannot be written to");
 }
 
 #[test]

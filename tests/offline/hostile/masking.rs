@@ -53,11 +53,11 @@ fn templates_with_login_commands_are_not_quoted() {
 }
 
 #[test]
-fn why_masks_a_spec_without_findings() {
+fn explain_masks_a_spec_without_findings() {
     let checkout = Checkout::new();
     checkout.write("shop.toml", &format!("{SPEC}config.maxmemory = '64mb' # password = '{SECRET}'\n"));
     assert!(!checkout.run("check shop.toml", 0).contains("-->"));
-    checkout.assert_prints("why shop.toml a maxmemory", 0, "•••");
+    checkout.assert_prints("explain shop.toml a maxmemory", 0, "•••");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::cli::{BINARY, stdout_and_stderr};
+use crate::support::cli::{BINARY, MOST_VERBOSE, capture};
 
 const SECRET: &str = "c4n4ry-b1rd";
 
@@ -103,11 +103,11 @@ impl Checkout {
     /// Runs cachewright, checks its exit code and that it does not print the secret, and returns stdout and stderr.
     #[track_caller]
     fn run_in(&self, dir: &str, args: &str, exit_code: i32) -> String {
-        let output = self.command(dir, args).output().unwrap();
-        let text = stdout_and_stderr(&output);
+        let run = capture(&mut self.command(dir, &format!("{MOST_VERBOSE} {args}")));
+        let text = run.output_and_log();
         assert!(!text.contains(SECRET), "`{args}` printed the secret:\n{text}");
-        assert_eq!(output.status.code(), Some(exit_code), "`{args}`:\n{text}");
-        text
+        assert_eq!(run.code, Some(exit_code), "`{args}`:\n{text}");
+        run.combined_output()
     }
 
     #[track_caller]

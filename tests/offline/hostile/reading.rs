@@ -24,7 +24,7 @@ fn the_git_directory_cannot_be_the_template_directory() {
     checkout.symlink("prod/link", "../.git");
     for dir in ["../.git", "link"] {
         checkout.write("prod/shop.toml", &spec_with_template(dir, "config"));
-        checkout.assert_prints("render prod/shop.toml custom", 1, "files in `.git` are never read");
+        checkout.assert_prints("render prod/shop.toml custom", 2, "files in `.git` are never read");
     }
 }
 
@@ -33,7 +33,7 @@ fn an_artifact_cannot_use_a_secret_as_its_template() {
     let checkout = Checkout::new();
     for (name, _) in SECRET_FILES {
         checkout.write("shop.toml", &spec_with_template(".", name));
-        checkout.assert_prints("render shop.toml custom", 1, "undefined-template");
+        checkout.assert_prints("render shop.toml custom", 2, "undefined-template");
     }
 }
 
@@ -130,7 +130,7 @@ fn files_named_by_options_cannot_be_symlinks() {
     let checkout = Checkout::new();
     checkout.write("shop.toml", SPEC);
     checkout.symlink("link", ".env");
-    for option in ["--baseline link", "--via @link", "--cacert link", "--files link"] {
+    for option in ["--baseline link", "--via @link", "--cacert link"] {
         checkout.assert_prints(&format!("drift shop.toml {option}"), 2, "is a symbolic link");
     }
 }

@@ -55,7 +55,8 @@ fn assert_old_or_new(current: &Tree, renders: &[&Tree]) {
 }
 
 #[test]
-fn a_killed_run_leaves_every_file_old_or_new() {
+#[ignore = "is heavy: run scripts/test --faults"]
+fn heavy_a_killed_run_leaves_every_file_old_or_new() {
     let workspace = Workspace::new();
     let mut rng = fastrand::Rng::with_seed(7);
     // The same nodes with other settings, more and fewer nodes, and a different deployment.

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::process::Command;
 
+use cachewright_test_servers::files::repo_path;
+
 use super::{Tree, Workspace, tree};
 use crate::support::cli::{BINARY, cachewright, capture};
-use crate::support::files::repo_path;
 
 /// Copies `examples/shop`, which has several layers, into the workspace.
 fn copy_shop_example(workspace: &Workspace) -> std::path::PathBuf {

@@ -5,10 +5,11 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cachewright_test_servers::files::set_mode;
+use cachewright_test_servers::tools::run_successfully;
+
 use super::{WORK_DIR, Workspace, spec, tree};
 use crate::support::cli::{Run, cachewright, capture, unprivileged};
-use crate::support::files::set_mode;
-use crate::support::tools::run_successfully;
 
 const CONF: &str = "s/a-6379/redis.conf";
 
@@ -214,7 +215,7 @@ impl Drop for Tmpfs {
 }
 
 #[test]
-#[ignore = "needs root: run scripts/test --hosts"]
+#[ignore = "needs root: run scripts/test --faults"]
 fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let workspace = Workspace::new();
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "512k");
@@ -239,7 +240,7 @@ fn a_full_disk_leaves_everything_as_it_was_as_root() {
 }
 
 #[test]
-#[ignore = "needs root: run scripts/test --hosts"]
+#[ignore = "needs root: run scripts/test --faults"]
 fn a_read_only_file_system_is_an_error_as_root() {
     let workspace = Workspace::new();
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "1m");

@@ -1,6 +1,7 @@
 //! No format prints a password, or a value from an env file or a Secret.
 
 use super::{COMPOSE, Repository};
+use crate::support::cli::MOST_VERBOSE;
 
 /// Too short for the search by value that protects messages.
 const CANARY: &str = "zq7x";
@@ -9,7 +10,10 @@ const CANARY: &str = "zq7x";
 fn assert_hidden(files: &[(&str, &str)], rule: &str, secrets: &[&str]) {
     let repository = Repository::new(files);
     for format in ["human", "json", "github", "junit", "sarif"] {
-        let output = repository.run(&format!("check --format {format}")).combined_output().to_lowercase();
+        let output = repository
+            .run(&format!("check {MOST_VERBOSE} --format {format}"))
+            .output_and_log()
+            .to_lowercase();
         assert!(output.contains(rule), "{files:?}\n{output}");
         assert!(!secrets.iter().any(|secret| output.contains(secret)), "{files:?}\n{output}");
     }
@@ -88,7 +92,7 @@ fn a_value_stays_hidden_as_part_of_a_path_or_a_name() {
         let (compose, env) = (format!("{COMPOSE}    {keys}\n"), format!("A={CANARY}\n"));
         let repository = Repository::new(&[("compose.yaml", &compose), (".env", &env)]);
         for args in ["check", "check --format json", "import compose.yaml --report"] {
-            let output = repository.run(args).combined_output();
+            let output = repository.run(&format!("{MOST_VERBOSE} {args}")).output_and_log();
             assert!(output.contains("compose.yaml") && !output.contains(CANARY), "{keys}\n{output}");
         }
     }

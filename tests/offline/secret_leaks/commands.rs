@@ -5,12 +5,13 @@ use std::path::Path;
 use super::specs::CanarySpec;
 use super::tree;
 use crate::support::canary::find_leak;
-use crate::support::cli::cachewright;
+use crate::support::cli::{MOST_VERBOSE, cachewright};
 
 /// Runs a command in the directory of a spec, checks its output for leaks, and returns its exit code.
 #[track_caller]
 pub(crate) fn run(canary_spec: &CanarySpec, args: &[&str]) -> Option<i32> {
     let mut command = cachewright();
+    command.arg(MOST_VERBOSE);
     canary_spec.set_env(&mut command);
     let output = command.current_dir(canary_spec.dir.path()).args(args).output().unwrap();
     for (stream, bytes) in [("output", &output.stdout), ("errors", &output.stderr)] {
@@ -30,6 +31,7 @@ fn assert_no_leak_in_files(canary_spec: &CanarySpec) {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn check_and_render_leak_no_secret_for_any_version() {
     for canary_spec in CanarySpec::for_all_versions() {
         assert_eq!(run(&canary_spec, &["check", "spec.toml", "--format", "json"]), Some(0));
@@ -61,19 +63,20 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
     (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
     (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
-    (&["apply", "spec.toml", "--no-ssh", "--dry-run", "--connect-timeout", "50ms"], 1),
-    (&["failover", "spec.toml", "whole", "--no-ssh", "--connect-timeout", "50ms"], 2),
+    (&["plan", "spec.toml", "--no-ssh", "--connect-timeout", "50ms"], 3),
+    (&["apply", "spec.toml", "--no-ssh", "--connect-timeout", "50ms", "--wait", "1ms"], 3),
+    (&["failover", "spec.toml", "whole", "--no-ssh", "--connect-timeout", "50ms"], 3),
     (&["upgrade", "spec.toml", "--to", "8.0"], 1),
     (&["design", "session"], 0),
     (&["graph", "spec.toml"], 0),
     (&["mcp", "--live", "spec.toml"], 2),
-    (&["why", "spec.toml", "no-such-node"], 2),
-    (&["why", "spec.toml", "whole/h2", "--format", "json"], 0),
+    (&["explain", "spec.toml", "no-such-node"], 2),
+    (&["explain", "spec.toml", "whole/h2", "--format", "json"], 0),
     (&["explain"], 0),
     (&["explain", "literal-secret"], 0),
-    (&["catalog"], 0),
-    (&["catalog", "requirepass"], 0),
-    (&["catalog", "auth-pass", "--color", "always"], 0),
+    (&["explain", "--engine", "redis"], 0),
+    (&["explain", "requirepass"], 0),
+    (&["explain", "auth-pass", "--color", "always"], 0),
     (&["learn", "--url", "127.0.0.1:1"], 3),
     (&["place", "spec.toml"], 2),
     (&["place", "spec.toml", "-o", "pins.toml"], 2),
@@ -87,6 +90,7 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
 ];
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn no_command_shows_a_secret() {
     for canary_spec in CanarySpec::for_newest_versions() {
         for &(args, code) in INVOCATIONS {
@@ -104,11 +108,11 @@ fn no_command_shows_a_secret() {
             "sentinels-whole/h1",
             "sentinels-named/h1",
         ] {
-            assert_eq!(run(&canary_spec, &["why", "spec.toml", node]), Some(0), "{node}");
+            assert_eq!(run(&canary_spec, &["explain", "spec.toml", node]), Some(0), "{node}");
             for directive in ["requirepass", "tls-key-file-pass", "auth-pass"] {
                 // Only sentinels have `auth-pass`.
                 let code = if directive == "auth-pass" && !node.starts_with("sentinels-") { 2 } else { 0 };
-                let args = ["why", "spec.toml", node, directive];
+                let args = ["explain", "spec.toml", node, directive];
                 assert_eq!(run(&canary_spec, &args), Some(code), "{args:?}");
             }
         }
@@ -130,11 +134,12 @@ fn invocations_cover_every_command() {
 fn errors_show_references() {
     for canary_spec in CanarySpec::for_newest_versions() {
         let mut command = cachewright();
+        command.arg(MOST_VERBOSE);
         canary_spec.set_env(&mut command);
         command.env_remove("S1").env("S2", "c4n4ry\nb1rd").current_dir(canary_spec.dir.path());
         let output = command.args(["render", "spec.toml", "-o", "out", "--with-secrets"]).output().unwrap();
         let printed = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(1), "{printed}");
+        assert_eq!(output.status.code(), Some(2), "{printed}");
         assert!(printed.contains("the secret env:S1 for"), "{printed}");
         assert_eq!(find_leak(printed.as_bytes(), &canary_spec.canaries), None, "{printed}");
         assert!(!Path::new(&canary_spec.dir.path().join("out")).exists());

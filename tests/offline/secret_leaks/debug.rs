@@ -9,10 +9,10 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{Secret, SecretSource};
 use cachewright_render::tree::{compare, write};
 use cachewright_render::{Bytes, RenderOptions, render_all};
+use cachewright_test_fleets::spec_files::SpecFiles;
 
 use super::specs::CanarySpec;
 use crate::support::canary::{Canary, find_leak};
-use crate::support::spec_files::SpecFiles;
 
 impl SecretSource for CanarySpec {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
@@ -70,6 +70,7 @@ fn secret_types_are_redacted() {
 
 /// Literal secrets in a spec are also hidden in everything derived from it.
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn literal_secrets_are_redacted() {
     let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let value = Canary(1).value();

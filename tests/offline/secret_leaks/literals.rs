@@ -7,12 +7,12 @@ use cachewright_diagnostic::output::{PrintOptions, human, json};
 use cachewright_diagnostic::{Diagnostics, Rule, Sources, builtin};
 use cachewright_lint::Compiled;
 use cachewright_model::spec::Date;
+use cachewright_test_fleets::spec_files::SpecFiles;
 
 use super::specs::CanarySpec;
 use super::tree;
 use crate::support::canary::{Canary, find_leak};
-use crate::support::cli::cachewright;
-use crate::support::spec_files::SpecFiles;
+use crate::support::cli::{MOST_VERBOSE, cachewright};
 
 const CANARY: Canary = Canary(9999);
 
@@ -323,7 +323,7 @@ fn redacted_in_layers() {
 }
 
 /// The secrets are in a base layer, under keys that the spec overrides or unsets. `check` still reports each one, and
-/// `why` shows none, neither as a value nor in source excerpts.
+/// `explain` shows none, neither as a value nor in source excerpts.
 #[test]
 fn redacted_in_removed_tables() {
     let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
@@ -347,11 +347,15 @@ fn redacted_in_removed_tables() {
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.diagnostics);
     for args in [
         &["check", "spec.toml"][..],
-        &["why", "spec.toml", "plain/h1"],
-        &["why", "spec.toml", "plain/h1", "masterauth"],
-        &["why", "spec.toml", "sentinels-named/h1"],
+        &["explain", "spec.toml", "plain/h1"],
+        &["explain", "spec.toml", "plain/h1", "masterauth"],
+        &["explain", "spec.toml", "sentinels-named/h1"],
     ] {
-        assert_eq!(super::commands::run(&canary_spec, args), Some(1), "{args:?}");
+        assert_eq!(
+            super::commands::run(&canary_spec, args),
+            Some(if args[0] == "check" { 1 } else { 2 }),
+            "{args:?}"
+        );
     }
 }
 
@@ -401,12 +405,13 @@ fn redacted_by_every_command() {
                 &["check", "spec.toml", "--format", "json"],
                 &["--color", "always", "check", "spec.toml"],
                 &["render", "spec.toml", "-o", "out", "--with-secrets"],
-                &["why", "spec.toml", "plain/h1"],
-                &["why", "spec.toml", "plain/h1", "requirepass"],
-                &["why", "spec.toml", "sentinels-whole/h1"],
+                &["explain", "spec.toml", "plain/h1"],
+                &["explain", "spec.toml", "plain/h1", "requirepass"],
+                &["explain", "spec.toml", "sentinels-whole/h1"],
                 &["place", "spec.toml"],
             ] {
                 let mut command = cachewright();
+                command.arg(MOST_VERBOSE);
                 canary_spec.set_env(&mut command);
                 let output = command.current_dir(canary_spec.dir.path()).args(args).output().unwrap();
                 assert_ne!(output.status.code(), Some(0), "{args:?}");
@@ -468,7 +473,7 @@ fn secrets_that_cannot_be_detected() {
 fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let templates = canary_spec.dir.path().join("templates");
     let text = format!("{}\n", line.replace('@', &CANARY.value()));
-    crate::support::files::write(&templates.join("own.j2"), text.as_bytes(), 0o600);
+    cachewright_test_servers::files::write(&templates.join("own.j2"), text.as_bytes(), 0o600);
     let spec = canary_spec.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
     std::fs::write(canary_spec.spec_path(), spec).unwrap();
@@ -495,7 +500,11 @@ fn redacted_in_templates_by_every_command() {
             &["render", "spec.toml", "-o", "out"],
             &["render", "spec.toml", "-o", "out", "--with-secrets"],
         ] {
-            assert_eq!(super::commands::run(&canary_spec, args), Some(1), "{args:?} of {line}");
+            assert_eq!(
+                super::commands::run(&canary_spec, args),
+                Some(if args[0] == "check" { 1 } else { 2 }),
+                "{args:?} of {line}"
+            );
         }
         assert!(tree(&canary_spec.dir.path().join("out")).is_empty());
     }

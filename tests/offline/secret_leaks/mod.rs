@@ -8,8 +8,9 @@ mod literals;
 mod specs;
 mod with_secrets;
 
+use cachewright_test_servers::files::tree;
+
 use crate::support::canary::{Canary, find_leak, hex};
-use crate::support::files::tree;
 
 #[test]
 fn a_canary_is_found_in_every_encoding() {

@@ -97,7 +97,7 @@ impl CanarySpec {
 
     fn write_secret_files(&self) {
         for (path, canary) in &self.files {
-            crate::support::files::write(path, format!("{}\n", canary.value()).as_bytes(), 0o600);
+            cachewright_test_servers::files::write(path, format!("{}\n", canary.value()).as_bytes(), 0o600);
         }
     }
 
@@ -270,13 +270,13 @@ fn every_key_path_has_a_canary_in_a_valid_spec() {
     for canary_spec in CanarySpec::for_all_versions() {
         assert!(canary_spec.used_key_paths().len() >= 10, "{:?}", canary_spec.used_key_paths());
         let path = Path::new("spec.toml");
-        let compiled = crate::support::spec_files::SpecFiles::default()
+        let compiled = cachewright_test_fleets::spec_files::SpecFiles::default()
             .with_file(path, canary_spec.text.clone())
             .compile(path);
         assert!(
             compiled.checked_model().is_some(),
             "{}",
-            crate::support::spec_files::format_diagnostics(&compiled)
+            cachewright_test_fleets::spec_files::format_diagnostics(&compiled)
         );
     }
 }

@@ -52,6 +52,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn secrets_are_only_where_the_manifest_says() {
     for canary_spec in CanarySpec::for_all_versions() {
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
@@ -110,7 +111,8 @@ fn differences_are_shown_without_secrets() {
 
 /// Even with umask 000, a killed run leaves no secrets that other users can read.
 #[test]
-fn a_killed_run_leaves_no_readable_secrets() {
+#[ignore = "is heavy: run scripts/test --faults"]
+fn heavy_a_killed_run_leaves_no_readable_secrets() {
     let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let out = canary_spec.dir.path().join("out");
     let mut leftovers = 0;

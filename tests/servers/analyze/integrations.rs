@@ -3,12 +3,12 @@
 use std::fs;
 use std::process::Command;
 
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tools::{python, run_successfully, tool};
 use serde_json::{Value, json};
 
 use super::{cachewright_with_args, spec_for};
 use crate::support::cli::BINARY;
-use crate::support::servers::{Engine, Servers};
-use crate::support::tools::{python, run_successfully, tool};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

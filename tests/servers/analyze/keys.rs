@@ -1,13 +1,13 @@
 //! What fills the memory: samples, `--full`, and the keyspaces that `import` proposes.
 
+use cachewright_test_servers::fleet::{cluster_nodes, replicated, wait_for_replica};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
+use cachewright_test_servers::wait;
 use serde_json::Value;
 
 use super::{analyze, assert_fires, assert_fires_with, findings, run, run_repeatedly, spec_for, url_arg};
 use crate::support::cli::run_in;
-use crate::support::fleet::{cluster_nodes, replicated, wait_for_replica};
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Servers, in_parallel};
-use crate::support::wait;
 
 const KEYSPACES: &str = "[keyspaces.session]\ndeployment = \"pages\"\nkey = \"session:{id:int}\"\nstrategy = \"none\"\n\
     ttl = \"1h\"\nentries = 60_000\nvalue-size = 100\n";
@@ -30,8 +30,8 @@ fn run_script(node: &RunningServer, times: u32, call: &str) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_big_list_undeclared_keys_and_missing_ttls_are_reported() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_big_list_undeclared_keys_and_missing_ttls_are_reported() {
     in_parallel(
         Servers::get_each(&[(Engine::Redis, "6.0"), (Engine::Redis, "8.8"), (Engine::Valkey, "9.1")]),
         |server| {

@@ -1,7 +1,8 @@
 //! `[lints]` sets the levels of the rules of `analyze`.
 
+use cachewright_test_servers::servers::{Servers, in_parallel};
+
 use super::{analyze, cachewright_with_args, findings, run, spec_for};
-use crate::support::servers::{Servers, in_parallel};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

@@ -25,18 +25,19 @@ async def main():
         return (await client.call_tool(tool, arguments)).content[0].text
 
     async with connect("specs") as client:
-        assert [tool.name for tool in (await client.list_tools()).tools] == ["catalog", "check", "diff", "explain", "why"]
+        assert [tool.name for tool in (await client.list_tools()).tools] == ["check", "diff", "explain"]
         assert "shop.toml" in await call("check", path="shop.toml")
         assert "noeviction" in await call("explain", name="OOM")
-        assert "allkeys-lru" in await call("catalog", name="maxmemory-policy", version="valkey-9.0")
-        assert "20" in await call("why", path="shop.toml", node="pages/a", setting="hz")
+        assert "allkeys-lru" in await call("explain", name="maxmemory-policy", version="valkey-9.0")
+        assert "20" in await call("explain", path="shop.toml", node="pages/a", name="hz")
         assert (await client.call_tool("check", {})).is_error
         for path in ["../private.toml", str(Path("private.toml").absolute()), "link.toml", "layered.toml", "secrets.env", "-"]:
-            for text in [await call("check", path=path), await call("diff", old=f"HEAD:{path}", new="shop.toml")]:
+            explained = await call("explain", node=path, name="pages/a")
+            for text in [explained, await call("check", path=path), await call("diff", old=f"HEAD:{path}", new="shop.toml")]:
                 assert "error" in text and "canary" not in text, text
 
     async with connect("--live", "specs/shop.toml") as client:
-        assert len((await client.list_tools()).tools) == 7
+        assert len((await client.list_tools()).tools) == 5
         spec.write_text(spec.read_text().replace("hz = 20", "hz = 30"))
         assert "20 → 30" in await call("diff", old="HEAD:shop.toml", new="shop.toml")
         assert "CONFIG SET hz 20" in await call("drift")

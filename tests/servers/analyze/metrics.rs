@@ -5,13 +5,14 @@ use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
 use cachewright_live::{ConnectOptions, KeySample, NodeState, Reading, Timeouts};
+use cachewright_test_servers::fleet::{cluster_nodes, join_into_cluster, replicated};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
+use cachewright_test_servers::tools::run_successfully;
+use cachewright_test_servers::wait;
 
 use super::{analyze, cachewright_with_args, run, run_repeatedly, spec_for, under_load, url_arg};
-use crate::support::fleet::{cluster_nodes, join_into_cluster, replicated};
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Servers, in_parallel};
-use crate::support::tools::run_successfully;
-use crate::support::wait;
+use crate::support::cli::{Run, capture};
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
@@ -69,8 +70,8 @@ fn rates_come_from_two_readings_and_samples_from_a_replica() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_key_sample_is_stable_while_the_keyspace_grows() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_key_sample_is_stable_while_the_keyspace_grows() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let cluster = cluster_nodes(server, 1, &[]);
         join_into_cluster(&cluster);
@@ -152,7 +153,8 @@ fn every_format_shows_problems_and_unchecked_nodes() {
         (r"cachewright_analyze_finding.* 0\n", ""),
     ];
     insta::with_settings!({ filters => filters }, { insta::assert_snapshot!("formats", texts.join("\n")) });
-    let graph = run_successfully(&mut cachewright_with_args(&["graph", &spec, "--live"]));
+    let Run { code, out: graph, .. } = capture(&mut cachewright_with_args(&["graph", &spec, "--live"]));
+    assert_eq!(code, Some(3));
     assert!(
         graph.contains("primary<br>writes-refused\"]:::critical") && graph.contains("unreachable"),
         "{graph}"

@@ -10,12 +10,12 @@ mod recommendations;
 use std::process::Command;
 use std::thread;
 
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::Engine;
+use cachewright_test_servers::wait;
 use serde_json::Value;
 
 use crate::support::cli::cachewright;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::Engine;
-use crate::support::wait;
 
 fn cachewright_with_args(args: &[&str]) -> Command {
     let mut command = cachewright();

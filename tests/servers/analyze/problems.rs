@@ -3,14 +3,15 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use super::{assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load};
-use crate::support::fleet::{
+use cachewright_test_servers::fleet::{
     cluster_nodes, join_into_cluster, replicated, sentinels, wait_for_cluster, wait_for_replica,
 };
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Servers, in_parallel};
-use crate::support::tls::Certificates;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
+use cachewright_test_servers::tls::Certificates;
+
+use super::{assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

@@ -7,13 +7,13 @@ use cachewright_analyze::{MeasuredNode, analyze};
 use cachewright_diagnostic::Suggestion;
 use cachewright_live::{ConnectionDetails, NodeState};
 use cachewright_model::spec::Date;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
 
 use super::metrics::take_reading;
 use super::{
     assert_fires, assert_fires_with, assert_healthy, run, run_repeatedly, spec_for, under_load, url_arg,
 };
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Servers, in_parallel};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

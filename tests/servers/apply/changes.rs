@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
+
 use crate::support::cli::{Run, cachewright, capture};
-use crate::support::files::repo_path;
-use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::site::{Site, Spec, Topology};
 
 fn run_locally(dir: &Path, spec: &Path, args: &[&str]) -> Run {
@@ -86,8 +87,8 @@ fn memcached_changes_live_or_one_server_at_a_time() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords() {
     in_parallel(oldest(), |server| {
         let mut site = Site::local(Spec::new(server, Topology::Sentinel));
         let writer = site.writer();
@@ -103,8 +104,8 @@ fn a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_primary_and_a_sentinel_are_replaced() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_primary_and_a_sentinel_are_replaced() {
     let mut site = Site::local(Spec {
         has_tls: true,
         ..Spec::new(Servers::get(Engine::Redis, "7.0"), Topology::Sentinel)
@@ -154,16 +155,17 @@ fn a_replicated_set_keeps_its_primary_through_a_restart() {
 fn a_switchover_on_redis_6_0_is_a_named_risk() {
     let site = Site::local(Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Sentinel));
     site.writer().finish();
+    site.wait_for_replicas();
     let refused = site.run(&["failover", "cache", "--yes"]);
-    assert!(refused.err.contains("--allow data-loss"), "{}", refused.combined_output());
-    site.succeed(&["failover", "cache", "--yes", "--allow=data-loss"]);
+    assert!(refused.err.contains("--accept data-loss"), "{}", refused.combined_output());
+    site.succeed(&["failover", "cache", "--yes", "--accept=data-loss"]);
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 400));
     site.apply("");
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_cluster_grows_is_upgraded_and_shrinks() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_cluster_grows_is_upgraded_and_shrinks() {
     in_parallel([Servers::get(Engine::Redis, "6.0"), Servers::get(Engine::Valkey, "8.0")], |server| {
         let mut site = Site::local(Spec::new(server, Topology::Cluster));
         let writer = site.writer();
@@ -183,8 +185,8 @@ fn a_cluster_grows_is_upgraded_and_shrinks() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
     let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Cluster));
     let library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
     for node in site.primaries() {

@@ -2,21 +2,22 @@
 
 use std::process::Stdio;
 
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait::until;
+
 use super::changes::newest;
 use super::interruptions::{Fault, survive};
 use super::refusals::assert_refused;
 use crate::support::cli::capture;
 use crate::support::hosts::TestHost;
-use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology, password_on_hosts};
-use crate::support::wait::until;
 
 fn host(site: &Site, number: usize) -> &TestHost {
     &site.hosts.as_ref().unwrap().hosts[number - 1]
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --hosts"]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel);
     let mut site = Site::on_hosts(Spec { persists: true, has_tls: true, uses_host_names: true, ..spec }, 3);
@@ -50,11 +51,12 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --hosts"]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_cluster_grows_and_shrinks_as_root() {
     let mut site = Site::on_hosts(Spec::new(Servers::get(Engine::Valkey, "8.1"), Topology::Cluster), 4);
+    // Unlike `reload`, `restart` waits until sshd listens again.
     host(&site, 2)
-        .run("echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/no.conf && systemctl reload ssh");
+        .run("echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/no.conf && systemctl restart ssh");
     site.apply("");
     let writer = site.writer();
     (site.spec.hosts, site.spec.shards) = (vec![1, 2, 3, 4], 4);
@@ -62,7 +64,7 @@ fn a_cluster_grows_and_shrinks_as_root() {
 
     // Without ssh, the removed nodes leave the cluster, but keep running. Only their units show where they are.
     site.spec.shards = 3;
-    let printed = site.succeed(&["apply", "--yes", "--no-ssh", "--allow=removal"]);
+    let printed = site.succeed(&["apply", "--yes", "--no-ssh", "--accept=removal"]);
     assert!(printed.contains("from the cluster") && !printed.contains("its unit"), "{printed}");
     assert!(site.apply("removal").contains("remove its unit"));
     let count =
@@ -72,7 +74,7 @@ fn a_cluster_grows_and_shrinks_as_root() {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --hosts"]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
 fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
     let server = Servers::get(Engine::Redis, "7.0");
     let mut site = Site::on_hosts(
@@ -122,7 +124,7 @@ fn hosts_are_checked_first_and_existing_servers_are_taken_over_as_root() {
 }
 
 #[test]
-#[ignore = "needs root and Docker: run scripts/test --hosts"]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
     let mut site =
         Site::on_hosts(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Sentinel) }, 4);
@@ -146,7 +148,7 @@ fn a_full_disk_a_cut_connection_and_a_second_run_do_no_harm_as_root() {
 
 /// More than 200 kills. docs/performance.md has the recorded results.
 #[test]
-#[ignore = "needs root, Docker and an hour: run scripts/test --hosts --long"]
+#[ignore = "needs root, Docker and an hour: run scripts/test --faults --long"]
 fn long_run_of_kills_loses_no_write_as_root() {
     let [old_redis, redis, old_valkey, valkey] = [
         Servers::get(Engine::Redis, "6.2"),

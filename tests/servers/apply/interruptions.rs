@@ -5,10 +5,11 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_test_servers::servers::{Engine, Servers};
+
 use super::changes::newest;
-use crate::support::random::Random;
-use crate::support::sampling::is_exhaustive;
-use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology};
 
 /// What the current edit may risk. `unchecked` is for a host that was removed, and comes back with its old data.
@@ -41,7 +42,7 @@ fn edit(spec: &mut Spec, number: usize) {
 
 /// Runs `apply` until a random moment in one of its first steps. Returns that step, or `None` if the run has ended before.
 fn interrupt(site: &Site, fault: Fault, replica: &str, random: &mut Random) -> Option<String> {
-    let mut command = site.command(&["apply", "--yes", "--allow", &risks(site)]);
+    let mut command = site.command(&["apply", "--yes", "--accept", &risks(site)]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let (mut output, (sender, steps)) = (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
     // A step is announced with `...`, and its line ends when it is done.
@@ -121,8 +122,8 @@ fn survive_locally(spec: Spec) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_sentinel_set_survives_kills() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_sentinel_set_survives_kills() {
     survive_locally(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel));
 }
 
@@ -133,7 +134,7 @@ fn a_replicated_set_survives_kills() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_cluster_survives_kills() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_cluster_survives_kills() {
     survive_locally(Spec { has_tls: true, ..Spec::new(newest(Engine::Valkey), Topology::Cluster) });
 }

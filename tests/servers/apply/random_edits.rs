@@ -1,14 +1,14 @@
 //! For random edits: an empty diff means no drift, `diff` predicts the restarts, and after `apply` there is no drift, even
 //! after another restart.
 
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_test_servers::servers::{Servers, in_parallel};
+use cachewright_test_servers::wait::until;
 use serde_json::Value;
 
 use crate::support::cli::run_in;
-use crate::support::random::Random;
-use crate::support::sampling::is_exhaustive;
-use crate::support::servers::{Servers, in_parallel};
 use crate::support::site::{Site, Spec, Topology};
-use crate::support::wait::until;
 
 const ALL_RISKS: &str = "eviction,data-loss,lockout,exposure,downtime,irreversible,removal";
 
@@ -59,8 +59,8 @@ fn restarts(report: &Value) -> usize {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn diff_drift_and_apply_agree_on_random_edits() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_diff_drift_and_apply_agree_on_random_edits() {
     let seed: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut random =
@@ -91,7 +91,7 @@ fn diff_drift_and_apply_agree_on_random_edits() {
             );
 
             site.signal("h2", "TERM");
-            until("h2 has stopped", || site.run(&["apply", "--dry-run"]).out.contains("start h2"));
+            until("h2 has stopped", || site.run(&["plan"]).out.contains("start h2"));
             let printed = site.apply("");
             assert!(printed.contains("done: 1 step"), "{context}{printed}");
             assert_eq!(site.key_count(), 1);

@@ -2,11 +2,12 @@
 
 use std::process::Stdio;
 
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait::until;
+
 use super::changes::newest;
 use crate::support::cli::{Run, run_in};
-use crate::support::servers::{Engine, Servers};
 use crate::support::site::{Site, Spec, Topology};
-use crate::support::wait::until;
 
 #[track_caller]
 pub(super) fn assert_refused(run: &Run, text: &str) {
@@ -22,10 +23,10 @@ fn each_risk_needs_its_own_flag() {
     site.spec.set("maxmemory", "\"16mb\"");
     site.spec.set("databases", 20);
     let transcript = [
-        &["apply", "--dry-run"][..],
-        &["apply", "--dry-run", "--format=json", "--exit-zero"],
-        &["apply", "--yes", "--allow=downtime"],
-        &["apply", "--allow=downtime,eviction,data-loss"],
+        &["plan"][..],
+        &["plan", "--format=json", "--exit-zero"],
+        &["apply", "--yes", "--accept=downtime"],
+        &["apply", "--accept=downtime,eviction,data-loss"],
     ]
     .map(|args| {
         let run = site.run(args);
@@ -43,7 +44,7 @@ fn each_risk_needs_its_own_flag() {
     let persistent = site.spec.clone();
     std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
     site.spec.set("databases", 30);
-    site.run(&["apply", "--dry-run"]);
+    site.run(&["plan"]);
     for name in ["old.toml", "site.toml"] {
         let text = std::fs::read_to_string(site.path(name)).unwrap();
         std::fs::write(
@@ -58,9 +59,9 @@ fn each_risk_needs_its_own_flag() {
 
     // Stopping it is no way around the flags.
     site.signal("h1", "TERM");
-    until("it has stopped", || site.run(&["apply", "--dry-run"]).out.contains("start h1"));
+    until("it has stopped", || site.run(&["plan"]).out.contains("start h1"));
     site.spec.set("maxmemory", "\"8mb\"");
-    assert_refused(&site.run(&["apply", "--yes"]), "--allow unchecked");
+    assert_refused(&site.run(&["apply", "--yes"]), "--accept unchecked");
 }
 
 #[test]
@@ -70,16 +71,16 @@ fn an_unhealthy_set_is_left_alone_and_a_second_run_is_refused() {
     let process = site.info("h2", "run_id");
     site.spec.set("databases", 20);
     site.signal("h3", "STOP");
-    let args = ["apply", "--yes", "--allow=downtime", "--timeout=500ms"];
-    assert_refused(
-        &site.run(&[&args[..], &["--wait=1s"]].concat()),
-        "`cache` is not healthy: h3 does not respond",
-    );
+    let args = ["apply", "--yes", "--accept=downtime"];
+    let frozen = site.run(&[&args[..], &["--timeout=500ms", "--wait=1s"]].concat());
+    assert_eq!(frozen.code, Some(3));
+    assert!(frozen.err.contains("`cache` is not healthy: h3 does not respond"), "{}", frozen.err);
     assert_eq!(site.info("h2", "run_id"), process);
 
     let mut first = site.command(&args).stdout(Stdio::null()).spawn().unwrap();
-    let lock = std::fs::File::open(site.path("site/lock")).unwrap();
-    until("the first run has the lock", || lock.try_lock_shared().map(|()| lock.unlock()).is_err());
+    // Trying the lock would take it for a moment, in which the first run would be refused.
+    let holder = format!(" WRITE {} ", first.id());
+    until("the first run has the lock", || std::fs::read_to_string("/proc/locks").unwrap().contains(&holder));
     assert_refused(&site.run(&args), "another run is changing these servers");
     site.signal("h3", "CONT");
     assert!(first.wait().unwrap().success());
@@ -92,7 +93,7 @@ fn a_node_that_does_not_start_gets_its_previous_files_back() {
     let (writer, process) = (site.writer(), site.info("h3", "run_id"));
     site.spec.set("databases", 20);
     site.spec.set("locale-collate", "\"no-such-locale\"");
-    let run = site.run(&["apply", "--yes", "--allow=downtime"]);
+    let run = site.run(&["apply", "--yes", "--accept=downtime"]);
     assert_refused(&run, "cache/h2 did not start, and it runs again with its previous files");
     assert_refused(&run, "locale");
     assert_eq!(site.info("h3", "run_id"), process);
@@ -109,6 +110,7 @@ fn two_primaries_with_keys_need_a_person() {
     let () = site.query("h3", "REPLICAOF NO ONE");
     site.apply("");
     site.writer().finish();
+    site.wait_for_replicas();
     let () = site.query("h3", "REPLICAOF NO ONE");
     assert_refused(&site.run(&["apply", "--yes"]), "cache/h3: both it and h1 are primaries with keys");
 }
@@ -136,12 +138,13 @@ fn a_former_primary_with_data_starts_as_a_replica() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_crashed_primary_is_not_started_over_newer_replicas() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_crashed_primary_is_not_started_over_newer_replicas() {
     for topology in [Topology::Sentinel, Topology::Cluster] {
         let site = Site::local(Spec { persists: true, ..Spec::new(newest(Engine::Valkey), topology) });
         site.writer().finish();
-        site.signal(&site.primaries()[0], "KILL");
+        site.wait_for_replicas();
+        site.crash(&site.primaries()[0]);
         assert_refused(&site.run(&["apply", "--yes"]), "To keep them, wait for the failover");
     }
 }
@@ -155,7 +158,8 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
     let site = Site::local(spec);
     site.writer().finish();
     let (keys, dir) = (site.key_count(), site.query::<(String, String)>("h1", "CONFIG GET dir").1);
-    site.signal("h1", "KILL");
+    site.wait_for_replicas();
+    site.crash("h1");
     assert_refused(&site.run(&["apply", "--yes"]), "send `REPLICAOF NO ONE` to h2");
     let () = site.query("h2", "REPLICAOF NO ONE");
     assert_refused(&site.run(&["apply", "--yes"]), "data directory");
@@ -173,14 +177,14 @@ fn an_upgrade_starts_with_the_replicas_and_has_no_way_back() {
     let mut site = Site::local(spec);
     site.spec.server = newest(Engine::Redis);
     assert_refused(
-        &site.run(&["apply", "cache/h1", "--yes", "--allow=irreversible,downtime"]),
+        &site.run(&["apply", "cache/h1", "--yes", "--accept=irreversible,downtime"]),
         "select them too",
     );
     assert_refused(&site.run(&["apply", "--yes"]), "the primary refuses writes while a replica restarts");
     site.apply("irreversible,downtime");
     site.spec.server = old;
     assert_refused(
-        &site.run(&["apply", "--yes", "--allow=irreversible,downtime,data-loss"]),
+        &site.run(&["apply", "--yes", "--accept=irreversible,downtime,data-loss"]),
         "cannot load the data",
     );
 }

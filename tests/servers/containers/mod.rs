@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
+use cachewright_test_servers::files::{repo_path, tree, write};
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tools::{run_successfully, tool_path};
+use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use regex::Regex;
 use serde::Deserialize;
 use tempfile::TempDir;
 
-use crate::support::files::{repo_path, tree, write};
 use crate::support::hosts::TestHosts;
-use crate::support::servers::{Engine, Server, Servers};
-use crate::support::tls::Certificates;
-use crate::support::tools::{run_successfully, tool_path};
-use crate::support::wait::{TIMEOUT, try_until, until};
 
 /// Most of the time is spent waiting for the engine.
 const PARALLEL_CASES: usize = 6;
@@ -98,7 +98,7 @@ impl Drop for Project {
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults"]
 fn only_faulty_cases_show_their_symptom_as_root() {
     let symptoms: BTreeMap<String, Symptom> = toml::from_str(include_str!("symptoms.toml")).unwrap();
     let (image, tls) = (Image::build(Servers::get(Engine::Redis, "7.4")), Certificates::generate());
@@ -118,7 +118,7 @@ fn only_faulty_cases_show_their_symptom_as_root() {
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults"]
 fn only_faulty_units_fail_under_systemd_as_root() {
     let hosts = TestHosts::start(1);
     let host = &hosts.hosts[0];

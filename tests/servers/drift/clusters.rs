@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use cachewright_deploy::change::Action;
+use cachewright_test_fleets::local_fleet::{LocalFleet, start_all};
+use cachewright_test_servers::fleet::wait_for_cluster;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers, in_parallel};
+use cachewright_test_servers::wait;
 use redis::Value;
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::cli::run_in;
-use crate::support::fleet::wait_for_cluster;
-use crate::support::local_fleet::{LocalFleet, start_all};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers, in_parallel};
-use crate::support::wait;
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();

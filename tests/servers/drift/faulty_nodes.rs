@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use cachewright_live::{ConnectOptions, Credentials, Error, ServerState, Timeouts};
 use cachewright_servers::text::acl::Sensitive;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait;
 
 use super::fixture::{DriftOptions, differences, render, version_and_build};
-use crate::support::port::Port;
-use crate::support::servers::{Engine, Servers};
-use crate::support::wait;
 
 /// Short, for servers that never respond.
 const SHORT_TIMEOUTS: Timeouts =

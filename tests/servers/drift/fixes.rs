@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
+use cachewright_test_fleets::local_fleet::LocalFleet;
+use cachewright_test_servers::servers::Server;
+use cachewright_test_servers::tools::tool;
+
 use crate::support::cli::{cachewright, stdout_and_stderr};
-use crate::support::local_fleet::LocalFleet;
-use crate::support::servers::Server;
-use crate::support::tools::tool;
 
 /// The file name of the layer that extends a local fleet's spec and gives every node a data directory.
 pub(crate) const SPEC_FILE_NAME: &str = "on-this-machine.toml";

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cachewright_deploy::change;
-use cachewright_deploy::change::{Change, DriftContext, HostFileReader};
+use cachewright_deploy::change::{Change, DriftContext};
 use cachewright_live::{Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
 use cachewright_servers::text::acl::Sensitive;
+use cachewright_test_fleets::local_fleet::LocalFleet;
+use cachewright_test_fleets::passwords::Passwords;
+use cachewright_test_fleets::spec_files::SpecFiles;
+use cachewright_test_servers::servers::{Server, Version};
 use time::OffsetDateTime;
 
 use super::fixes;
-use crate::support::local_fleet::LocalFleet;
-use crate::support::passwords::Passwords;
-use crate::support::servers::{Server, Version};
-use crate::support::spec_files::SpecFiles;
 
 /// The `version` and `build` lines of a deployment's table that describe an installed server binary.
 pub(crate) fn version_and_build(server: &Server) -> String {
@@ -47,21 +47,14 @@ pub(crate) struct DriftOptions {
     pub(crate) tls: TlsSettings,
     pub(crate) now: Option<OffsetDateTime>,
     pub(crate) timeouts: Timeouts,
+    /// What `apply` would read from the host.
+    pub(crate) certificate_file: Option<Vec<u8>>,
 }
 
 /// The drift of every checked node, by node name.
 pub(crate) fn drift(
     fleet: &LocalFleet,
     options: &DriftOptions,
-) -> BTreeMap<String, Result<Vec<Change>, String>> {
-    drift_with_host_files(fleet, options, None)
-}
-
-/// Like [`drift`], with copies of the hosts' files.
-pub(crate) fn drift_with_host_files(
-    fleet: &LocalFleet,
-    options: &DriftOptions,
-    copies: Option<HostFileReader<'_>>,
 ) -> BTreeMap<String, Result<Vec<Change>, String>> {
     let secrets = Passwords::default();
     let login = options.login.as_ref().map(|(user, password)| LoginOverride {
@@ -85,7 +78,7 @@ pub(crate) fn drift_with_host_files(
     let observed = cachewright_live::observe(&fleet.model, &nodes, &access, || ());
     let context = DriftContext {
         secrets: &secrets,
-        host_files: copies,
+        certificate_file: options.certificate_file.as_deref(),
         now: options.now.unwrap_or_else(OffsetDateTime::now_utc),
     };
     let reports = change::compare(&fleet.model, &observed, &context);

@@ -3,14 +3,14 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use cachewright_servers::catalog::memcached::{StatFormat, options};
+use cachewright_test_fleets::local_fleet::LocalFleet;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::wait;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render};
-use crate::support::local_fleet::LocalFleet;
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers};
-use crate::support::wait;
 
 /// The `config` tables to test, each on its own server.
 const CONFIGS: [&str; 6] = [

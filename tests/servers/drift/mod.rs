@@ -3,11 +3,9 @@
 
 mod cli;
 mod clusters;
-mod docs;
 mod faulty_nodes;
 mod fixes;
 mod fixture;
-mod host_files;
 mod memcached;
 mod mutate;
 mod observer;

@@ -2,16 +2,16 @@
 
 use cachewright_servers::catalog::sentinel::behaviour;
 use cachewright_servers::text::acl::write_rule;
+use cachewright_test_fleets::local_fleet::{LocalFleet, link_replicas, start_all};
+use cachewright_test_servers::fleet::wait_for_sentinel;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers};
+use cachewright_test_servers::wait;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
 use super::sent_commands::{parse_commands, recording_proxy};
-use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
-use crate::support::local_fleet::{LocalFleet, start_all};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers};
-use crate::support::wait;
 
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
@@ -147,9 +147,7 @@ fn the_observer_can_compare_sentinels() {
         ));
         let deployment = &fleet.model.deployments[0];
         let instances = start_all(&fleet, server, deployment);
-        let (code, output) = fleet.bootstrap(server, "one", None);
-        assert_eq!(code, Some(0), "{server}: {output}");
-        instances[1..].iter().for_each(wait_for_replica);
+        link_replicas(&fleet, deployment, &instances);
         let set = &fleet.model.sentinels[0];
         let launch = fleet.launch_sentinel(server, set, &set.nodes[0]);
         let sentinel = launch.login(None, "secret-of-env:WATCH").start();

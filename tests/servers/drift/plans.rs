@@ -12,12 +12,12 @@ use cachewright_model::{Checked, Model, Origin, Setting, SettingValue};
 use cachewright_render::{Artifact, RenderOptions, render_all};
 use cachewright_servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
 use cachewright_servers::value::parse_config_get;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers, in_parallel};
 
 use super::fixture::{DriftOptions, differences, render, standalone_spec};
 use super::mutate::candidates;
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers, in_parallel};
 
 /// Settings that send signals, the port that these tests use, and the data directory, whose files must move first.
 const EXCLUDED: [&str; 3] = ["dir", "port", "watchdog-period"];
@@ -190,5 +190,8 @@ fn try_setting(
             }
         }
     }
-    refused.filter(|_| !UNAVAILABLE.contains(&facts.name)).map(Err)
+    if UNAVAILABLE.contains(&facts.name) {
+        return None;
+    }
+    refused.map(Err)
 }

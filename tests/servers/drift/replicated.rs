@@ -1,14 +1,16 @@
 //! A primary and its replicas: `drift` checks the current roles, which may differ from the spec's initial ones.
 
 use cachewright_deploy::change::{Action, ChangeClass};
+use cachewright_test_fleets::local_fleet::{LocalFleet, link_replicas, start_all};
+use cachewright_test_servers::fleet::wait_for_replica;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers, in_parallel};
+use cachewright_test_servers::wait;
 
+use super::fixes::SPEC_FILE_NAME;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
-use crate::support::fleet::wait_for_replica;
-use crate::support::local_fleet::{LocalFleet, start_all};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers, in_parallel};
-use crate::support::wait;
+use crate::support::cli::run_in;
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
@@ -54,9 +56,7 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         let port = Port::reserve_range(3, false);
         let fleet = render(&spec(server, port[0].number()));
         let mut nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
-        let (code, output) = fleet.bootstrap(server, "set", None);
-        assert_eq!(code, Some(0), "{server}: {output}");
-        nodes[1..].iter().for_each(wait_for_replica);
+        link_replicas(&fleet, &fleet.model.deployments[0], &nodes);
         assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         // After a manual failover, b is the primary.
@@ -136,5 +136,50 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
             "{server}: {roles:?}"
         );
         assert_eq!(roles[1], [""; 0], "{server}: {outcomes:?}");
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn apply_without_ssh_connects_replicas_to_the_current_primary() {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let port = Port::reserve_range(3, false);
+        let fleet = render(&spec(server, port[0].number()));
+        let mut nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
+        let apply = || {
+            let run = run_in(&fleet.root(), &["apply", SPEC_FILE_NAME, "--no-ssh", "--yes"]);
+            assert_eq!(run.code, Some(0), "{server}: {}", run.combined_output());
+        };
+        let assert_replicates = |replica: &RunningServer, primary: &RunningServer| {
+            let host = primary.socket_addr().ip().to_string();
+            assert_eq!(replica.info_field("master_host"), Some(host), "{server}");
+            wait_for_replica(replica);
+        };
+
+        // Without start.sh, all of them start as empty primaries.
+        apply();
+        assert_replicates(&nodes[1], &nodes[0]);
+        assert_replicates(&nodes[2], &nodes[0]);
+
+        // After a failover to b, c still replicates from the initial primary, like a node that was added later.
+        nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
+        nodes[1].command(&["SET", "key", "value"]);
+        replicate_from(&nodes[0], &nodes[1]);
+        wait::until("c has the key", || {
+            nodes[2].try_command(&["EXISTS", "key"]).is_ok_and(|reply| reply == redis::Value::Int(1))
+        });
+        apply();
+        assert_replicates(&nodes[2], &nodes[1]);
+
+        // The role was saved.
+        nodes[2].restart();
+        assert_replicates(&nodes[2], &nodes[1]);
+
+        // The initial primary comes back empty and without a role.
+        nodes[0].command(&["REPLICAOF", "NO", "ONE"]);
+        nodes[0].command(&["FLUSHALL"]);
+        apply();
+        assert_replicates(&nodes[0], &nodes[1]);
+        assert_eq!(nodes[0].command(&["EXISTS", "key"]), redis::Value::Int(1), "{server}");
     });
 }

@@ -6,11 +6,11 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
 use cachewright_live::Request;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::{Engine, Servers};
 
 use super::fixture::{DriftOptions, drift, render, version_and_build};
 use super::{memcached, sentinels};
-use crate::support::port::Port;
-use crate::support::servers::{Engine, Servers};
 
 /// Forwards everything, and records what clients send.
 pub(crate) fn recording_proxy(server_port: u16) -> (u16, Arc<Mutex<Vec<u8>>>) {

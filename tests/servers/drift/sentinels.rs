@@ -2,15 +2,15 @@
 
 use cachewright_servers::catalog::Version;
 use cachewright_servers::catalog::sentinel::{SentinelScope, directives};
+use cachewright_test_fleets::local_fleet::{ADMIN, LocalFleet, link_replicas, start_all};
+use cachewright_test_servers::fleet::{sentinel_master_field, wait_for_sentinel};
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers};
+use cachewright_test_servers::wait;
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
-use crate::support::fleet::{sentinel_master_field, wait_for_replica, wait_for_sentinel};
-use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers};
-use crate::support::wait;
 
 /// The name of the deployment in the sentinels.
 pub(crate) const MASTER_NAME: &str = "mymaster";
@@ -59,10 +59,8 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
     let fleet = render(&spec(server, (ports[0].number(), ports[3].number())));
     let deployment = &fleet.model.deployments[0];
     let servers = start_all(&fleet, server, deployment);
+    link_replicas(&fleet, deployment, &servers);
     let password = "secret-of-env:ADMIN";
-    let (code, output) = fleet.bootstrap(server, "one", Some((ADMIN, password)));
-    assert_eq!(code, Some(0), "{server}: {output}");
-    servers[1..].iter().for_each(wait_for_replica);
     let sentinel_set = &fleet.model.sentinels[0];
     let sentinels = sentinel_set.nodes.iter().map(|node| {
         let launch = fleet.launch_sentinel(server, sentinel_set, node);

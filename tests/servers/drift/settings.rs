@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use cachewright_deploy::change::Subject;
 use cachewright_servers::catalog::{ConfigGetVisibility, Directive, SettingOwner, directives};
+use cachewright_test_fleets::local_fleet::LocalFleet;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use super::mutate::candidates;
-use crate::support::local_fleet::LocalFleet;
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers};
 
 const NODE: &str = "one/a";
 

@@ -3,11 +3,12 @@
 
 use std::thread;
 
+use cachewright_test_fleets::local_fleet::start_all;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::Servers;
+use cachewright_test_servers::wait;
+
 use super::fixture::{DriftOptions, differences, render, standalone_spec, version_and_build};
-use crate::support::local_fleet::start_all;
-use crate::support::port::Port;
-use crate::support::servers::Servers;
-use crate::support::wait;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cachewright_live::TlsSettings;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::Servers;
+use cachewright_test_servers::tls::Certificates;
 
-use super::fixture::{DriftOptions, differences, drift_with_host_files, render, version_and_build};
-use crate::support::port::Port;
-use crate::support::servers::Servers;
-use crate::support::tls::Certificates;
+use super::fixture::{DriftOptions, differences, render, version_and_build};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
@@ -51,15 +51,13 @@ fn certificates_are_checked() {
         );
 
         // The file has another certificate than the server uses.
-        let read_host_file = |_: &str, path: &str| {
-            (path == certificates.cert()).then(|| std::fs::read(other_certificates.cert()).unwrap())
+        let renewed = DriftOptions {
+            certificate_file: Some(std::fs::read(other_certificates.cert()).unwrap()),
+            now: month_ago.now,
+            ..DriftOptions::default()
         };
-        let outcome = drift_with_host_files(&fleet, &month_ago, Some(&read_host_file))
-            .remove("one/a")
-            .unwrap()
-            .unwrap();
-        let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
-        assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
+        let reported = differences(&fleet, &renewed);
+        assert!(reported.len() == 1 && reported[0].contains("it has not reloaded the file"), "{reported:?}");
 
         // Tests an untrusted CA, disabled verification and a wrong server name. `tls_errors_suggest_options` covers a
         // missing client certificate.

@@ -1,9 +1,10 @@
 //! ACL rules on running servers.
 
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::{Server, Servers};
+
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, standalone_spec, version_and_build};
-use crate::support::port::Port;
-use crate::support::servers::{Server, Servers};
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
@@ -136,7 +137,10 @@ fn every_changed_user_is_reported_alone() {
 }
 
 /// The rules that ACL LIST prints for a user.
-fn acl_line(instance: &crate::support::running_server::RunningServer, user: &str) -> Option<String> {
+fn acl_line(
+    instance: &cachewright_test_servers::running_server::RunningServer,
+    user: &str,
+) -> Option<String> {
     let mut connection = instance.connect().unwrap();
     let lines: Vec<String> = redis::cmd("ACL").arg("LIST").query(&mut connection).unwrap();
     let start = format!("user {user} ");

@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use cachewright_lint::example::compile_example;
 use cachewright_render::{RenderOptions, render_file};
+use cachewright_test_fleets::local_fleet::{ADMIN, LocalFleet, link_replicas, start_all};
+use cachewright_test_fleets::passwords::Passwords;
+use cachewright_test_fleets::spec_files::{SpecFiles, format_diagnostics};
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::fleet::{wait_for_replica, wait_for_sentinel};
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::sampling::is_exhaustive;
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tools::{python, run_successfully, tool_path};
 
 use crate::support::cli::{BINARY, cachewright};
-use crate::support::files::repo_path;
-use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
-use crate::support::local_fleet::{ADMIN, LocalFleet, start_all};
-use crate::support::passwords::Passwords;
-use crate::support::port::Port;
-use crate::support::sampling::is_exhaustive;
-use crate::support::servers::{Engine, Servers};
-use crate::support::spec_files::{SpecFiles, format_diagnostics};
-use crate::support::tls::Certificates;
-use crate::support::tools::{python, run_successfully, tool_path};
 
 const PASSWORD: &str = "correct-horse";
 const BASE_SPEC: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
@@ -84,10 +84,12 @@ fn run_pytest(engine: Engine, minor: &str, topology: &str, with_tls: bool, filte
     );
     let fleet = if with_tls { fleet.with_certificates(&certificates) } else { fleet };
     let mut instances = start_all(&fleet, server, &fleet.model.deployments[0]);
-    if topology != "standalone" {
+    if topology == "cluster" {
         let (code, printed) = fleet.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
         assert_eq!(code, Some(0), "{printed}");
         instances.iter().skip(1).step_by(2).for_each(wait_for_replica);
+    } else if topology != "standalone" {
+        link_replicas(&fleet, &fleet.model.deployments[0], &instances);
     }
     for sentinel_set in &fleet.model.sentinels {
         instances.push(
@@ -119,8 +121,8 @@ fn redis_standalone() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn valkey_standalone() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_valkey_standalone() {
     run_pytest(Engine::Valkey, "9", "standalone", false, WITH_SERVER);
 }
 
@@ -131,20 +133,20 @@ fn redis_sentinel() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn valkey_sentinel_with_tls() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_valkey_sentinel_with_tls() {
     run_pytest(Engine::Valkey, "8.0", "sentinel", true, "test_outages");
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn redis_cluster() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_redis_cluster() {
     run_pytest(Engine::Redis, "7.0", "cluster", false, WITH_SERVER);
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn valkey_cluster_with_tls() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_valkey_cluster_with_tls() {
     run_pytest(Engine::Valkey, "8.1", "cluster", true, "test_outages");
 }
 

@@ -2,16 +2,16 @@
 
 use std::process::Command;
 
+use cachewright_test_servers::files::set_mode;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::tools::tool_path;
+use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
 use tempfile::TempDir;
 
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec};
 use crate::containers::Image;
 use crate::support::cli::{cachewright, capture, stdout_and_stderr};
-use crate::support::files::set_mode;
-use crate::support::servers::{Engine, Server, Servers};
-use crate::support::tools::tool_path;
-use crate::support::wait::{TIMEOUT, try_until, until};
 use crate::support::writer::{Route, Writer};
 
 struct Project {
@@ -122,19 +122,19 @@ fn loses_no_write(topology: Topology, server: &Server) {
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults"]
 fn a_sentinel_set_loses_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Redis, "7.4"));
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults"]
 fn a_cluster_loses_no_write_as_root() {
     loses_no_write(Topology::Cluster, Servers::get(Engine::Valkey, "9.1.0"));
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --long --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults --long"]
 fn long_run_other_versions_lose_no_write_as_root() {
     loses_no_write(Topology::Sentinel, Servers::get(Engine::Valkey, "9.1.0"));
     for version in ["6.2", "8.8"] {
@@ -144,7 +144,7 @@ fn long_run_other_versions_lose_no_write_as_root() {
 }
 
 #[test]
-#[ignore = "needs Docker: run scripts/test --hosts"]
+#[ignore = "needs Docker: run scripts/test --faults"]
 fn a_loading_server_is_alive_but_not_ready_as_root() {
     let project = Project::new(Servers::get(Engine::Redis, "7.4"), |image| {
         format!(

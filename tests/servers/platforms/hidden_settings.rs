@@ -1,8 +1,9 @@
 //! Servers that block CONFIG, as managed services do.
 
+use cachewright_test_servers::files::temp_dir_with;
+use cachewright_test_servers::servers::{Engine, Servers};
+
 use crate::support::cli::run_in;
-use crate::support::files::temp_dir_with;
-use crate::support::servers::{Engine, Servers};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

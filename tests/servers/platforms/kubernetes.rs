@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use cachewright_test_servers::files::{set_mode, write};
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::tools::{run_successfully, tool_path};
+use cachewright_test_servers::wait::try_until;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{Network, PASSWORD, Topology, docker, render, render_example, spec};
 use crate::containers::Image;
 use crate::support::cli::{run_in, stdout_and_stderr};
-use crate::support::files::{set_mode, write};
-use crate::support::port::Port;
-use crate::support::servers::{Engine, Servers};
-use crate::support::tools::{run_successfully, tool_path};
-use crate::support::wait::try_until;
 use crate::support::writer::Writer;
 
 const TIMEOUT: Duration = Duration::from_mins(3);
@@ -252,7 +252,7 @@ fn long_run_the_api_server_accepts_the_example_and_check_finds_nothing_in_it() {
 }
 
 #[test]
-#[ignore = "needs kube-apiserver and Docker: run scripts/test --long --hosts"]
+#[ignore = "needs kube-apiserver and Docker: run scripts/test --faults --long"]
 fn long_run_pods_lose_no_write_as_root() {
     let (plane, server) = (ControlPlane::start(), Servers::get(Engine::Redis, "7.4"));
     let image = Image::build(server);

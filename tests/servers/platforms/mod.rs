@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::servers::Server;
+use cachewright_test_servers::tools::run_successfully;
+
 use crate::support::cli::run_in;
-use crate::support::files::repo_path;
-use crate::support::servers::Server;
-use crate::support::tools::run_successfully;
 use crate::support::writer::{Access, Route};
 
 const PASSWORD: &str = "0123456789abcdef";

@@ -7,11 +7,11 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+use cachewright_test_servers::files::{repo_path, tree};
+use cachewright_test_servers::tools::tool_path;
 use serde_json::{Value, json};
 
 use crate::support::cli::{Run, cachewright, capture};
-use crate::support::files::{repo_path, tree};
-use crate::support::tools::tool_path;
 
 const SECRET: &str = "secret-key-canary";
 const PRO: &str = "/v1/subscriptions/111111/databases";

@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
+use cachewright_test_servers::files::{repo_path, temp_dir_with};
+use cachewright_test_servers::tools::{run_successfully, tool_path};
+
 use super::{PASSWORD, render_example};
 use crate::support::cli::run_in;
-use crate::support::files::{repo_path, temp_dir_with};
-use crate::support::tools::{run_successfully, tool_path};
 
 /// With a closed local port as the endpoint, nothing can leave the machine.
 const ROOT_MODULE: &str = r#"

@@ -1,9 +1,10 @@
 //! A primary that starts without data must not make its replicas drop theirs.
 
+use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
+use cachewright_test_servers::wait;
+
 use super::replication::wait_for_replicas;
 use super::testbed::{HOSTS, SERVERS, Testbed};
-use crate::support::servers::{Engine, Servers, in_parallel};
-use crate::support::wait;
 
 const SPEC: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls = false, defrag = false }\nport = PORT\n\
     topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nsurvives = \"nothing\"\n\

@@ -1,8 +1,9 @@
 //! The roles of servers, and whether replicas can log in.
 
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::wait;
+
 use super::testbed::{SERVERS, Testbed};
-use crate::support::running_server::RunningServer;
-use crate::support::wait;
 
 /// INFO replication; `None` without a response, for example while Sentinel disconnects clients.
 fn replication(instance: &RunningServer) -> Option<String> {

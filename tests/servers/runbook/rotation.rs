@@ -1,11 +1,12 @@
 //! Rotates passwords as described in docs/secrets.md. Clients and replicas that follow the steps are never locked
 //! out.
 
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Server, Servers, in_parallel};
+use cachewright_test_servers::wait;
+
 use super::replication;
 use super::testbed::{HOSTS, Login, SERVERS, Testbed};
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Server, Servers, in_parallel};
-use crate::support::wait;
 
 /// A primary and two replicas.
 const DEPLOYMENT: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls = false, defrag = false }\n\
@@ -52,8 +53,8 @@ fn restart_each(testbed: &mut Testbed, verify: impl Fn(bool, &RunningServer)) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_user_has_two_passwords_while_one_is_rotated() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_user_has_two_passwords_while_one_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |passwords: &str| {
             format!(
@@ -113,8 +114,8 @@ const USER_WITH_TWO_PASSWORDS: &str = "[ENGINE.cache.users.replica]\n\
     passwords = [{ env = \"REPLICA_PASSWORD\" }, { env = \"REPLICA_PASSWORD_NEXT\" }]\n";
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn replicas_can_always_log_in_while_their_password_is_rotated() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_replicas_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut testbed = start_with_old_password(server);
 
@@ -163,8 +164,8 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn one_password_for_all_is_rotated_through_the_default_user() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_one_password_for_all_is_rotated_through_the_default_user() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |password: &str, users: &str| {
             format!("{DEPLOYMENT}replication = {{ password = {{ env = \"{password}\" }} }}\n{CONFIG}{users}")

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use cachewright_test_servers::fleet::sentinel_master_field;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
+use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::wait;
+
 use super::replication::{self, replication_field};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
-use crate::support::fleet::sentinel_master_field;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers, in_parallel};
-use crate::support::tls::Certificates;
-use crate::support::wait;
 
 /// A primary, two replicas and three sentinels; `KEYS` are additional lines in both tables.
 const SPEC: &str = "[sentinels.main]\nengine = \"ENGINE\"\nversion = \"VERSION\"\nhosts = [\"a\", \"b\", \"c\"]\n\
@@ -128,8 +129,8 @@ pub(crate) fn sentinel_spec(sentinels: &str, servers: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_set_moves_to_tls_and_back() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_set_moves_to_tls_and_back() {
     let certificates = Arc::new(Certificates::generate());
     in_parallel(servers(), |server| {
         let tls = |extra: &str| {
@@ -175,8 +176,8 @@ fn a_set_moves_to_tls_and_back() {
 
 /// A new node replicates from the current primary and not the initial one.
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_node_is_added_after_a_failover() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_a_node_is_added_after_a_failover() {
     in_parallel(servers(), |server| {
         let two = sentinel_spec("", "").replace("replicas = [\"b\", \"c\"]", "replicas = [\"b\"]");
         let mut fleet = SentinelFleet::start_on(server, &two, &HOSTS[..2]);
@@ -189,8 +190,6 @@ fn a_node_is_added_after_a_failover() {
         std::fs::remove_dir_all(fleet.testbed.data_dir(SERVERS, "a")).unwrap();
         fleet.testbed.start(SERVERS, "a");
         assert_eq!(fleet.wait_until_stable(), "b", "{server}");
-        let printed = fleet.testbed.bootstrap("admin", "hunter2");
-        assert!(printed.contains("nothing was changed"), "{server}: {printed}");
         // Sentinels learn about it from the primary, and it can take over. It keeps its role after a restart.
         fleet.testbed.start(SERVERS, "c");
         assert_eq!(fleet.wait_until_stable(), "b", "{server}");
@@ -218,8 +217,8 @@ fn priorities(printed: redis::Value) -> Vec<String> {
 
 /// A sentinel without saved state only contacts the spec's `initial-primary`, so that must be the current primary.
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn new_sentinels_find_the_set_through_the_primary() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_new_sentinels_find_the_set_through_the_primary() {
     in_parallel(servers(), |server| {
         let mut fleet = SentinelFleet::start(server, &sentinel_spec("", ""));
         let primary = fleet.fail_over();
@@ -254,8 +253,8 @@ fn reconnect_sentinels(fleet: &SentinelFleet) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn sentinels_can_always_log_in_while_their_password_is_rotated() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_sentinels_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(servers(), |server| {
         // There must be no failover while servers are restarted.
         let spec = |password: &str, users: &str| {

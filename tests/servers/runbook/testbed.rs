@@ -7,14 +7,13 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use std::process::Command;
 
+use cachewright_test_fleets::spec_files::render;
+use cachewright_test_servers::files::write;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::Server;
+use cachewright_test_servers::tls::TlsClient;
 use tempfile::TempDir;
-
-use crate::support::cli::stdout_and_stderr;
-use crate::support::files::{render, write};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::Server;
-use crate::support::tls::TlsClient;
 
 /// The hosts, in this order at 127.0.0.1 and the following addresses.
 pub(crate) const HOSTS: [&str; 3] = ["a", "b", "c"];
@@ -120,7 +119,7 @@ impl Testbed {
     }
 
     /// The directory for rendered files.
-    pub(crate) fn rendered_dir(&self) -> PathBuf {
+    fn rendered_dir(&self) -> PathBuf {
         self.root.path().join("etc")
     }
 
@@ -176,7 +175,9 @@ impl Testbed {
         let mut launch = launch.via_script(script).listening_at(SocketAddrV4::new(Self::address(host), port));
         launch = launch.env("CACHEWRIGHT_SECRETS", &self.secrets_file().display().to_string());
         launch = environment.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
-        if let Some(login) = self.login.as_ref().filter(|_| dir == SERVERS) {
+        if dir == SERVERS
+            && let Some(login) = &self.login
+        {
             launch = launch.login(login.user, &login.password);
         }
         if let Some(client) = &self.tls {
@@ -226,17 +227,5 @@ impl Testbed {
             .iter()
             .filter(move |((group, _), _)| *group == dir)
             .map(|((_, host), instance)| (*host, instance))
-    }
-
-    /// Runs the deployment's script as this user and returns its output. It must succeed.
-    #[track_caller]
-    pub(crate) fn bootstrap(&self, user: &str, password: &str) -> String {
-        let mut command = Command::new("sh");
-        command.arg(self.rendered_dir().join(SERVERS).join("bootstrap.sh")).args(["--user", user]);
-        command.env("REDISCLI_AUTH", password).env("CACHE_CLI", self.server.client.as_ref().unwrap());
-        let output = command.output().unwrap();
-        let printed = stdout_and_stderr(&output);
-        assert_eq!(output.status.code(), Some(0), "{}: {printed}", self.server);
-        printed
     }
 }

@@ -8,14 +8,18 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cachewright_test_fleets::local_fleet::LocalFleet;
+use cachewright_test_fleets::passwords::Passwords;
+use cachewright_test_fleets::spec_files::{SpecFiles, render};
+use cachewright_test_servers::files::write;
+use cachewright_test_servers::fleet::wait_for_replica;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
 use tempfile::TempDir;
 
 use self::shims::Shims;
 use crate::support::canary::{Canary, find_leak};
-use crate::support::files::{render, write};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers};
 
 const ADMIN: Canary = Canary(8001);
 const APP: Canary = Canary(8002);
@@ -120,7 +124,7 @@ fn newest_servers() -> impl Iterator<Item = &'static Server> {
 /// Secrets from the environment, from a common file, and from separate files.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn start_and_bootstrap_scripts_leak_no_secret() {
+fn the_start_script_leaks_no_secret() {
     for server in newest_servers() {
         let host = Host::new(server);
         let root = host.root.path();
@@ -137,22 +141,8 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
         let sentinel = sentinel_secrets.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
         let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel_port.number());
         let sentinel = sentinel.env("PATH", &path).listening_at(socket_addr).start();
-        let count_before_bootstrap = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
-        let output = Command::new("sh")
-            .arg(root.join("etc/fleet/bootstrap.sh"))
-            .args(["--user", "admin", "--wait", "40"])
-            .env("PATH", &path)
-            .env("CACHE_CLI", shims.bin_dir().join(client.file_name().unwrap()))
-            .env("REDISCLI_AUTH", ADMIN.value())
-            .output()
-            .unwrap();
-        let printed = [output.stdout, output.stderr].concat();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
-        assert_eq!(find_leak(&printed, &[ADMIN, REPLICA]), None);
-        // The client reads its password from `REDISCLI_AUTH`, so other programs of that script also have it.
-        let program_count =
-            shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
-        assert!(program_count > count_before_bootstrap);
+        let program_count = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
+        wait_for_replica(&replica);
         println!("{server}: {program_count} programs of scripts were looked at");
         [&primary, &replica, &sentinel].into_iter().for_each(assert_no_leak);
         // The servers do use these secrets.
@@ -165,9 +155,47 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
     }
 }
 
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_bootstrap_script_leaks_no_secret() {
+    for server in newest_servers() {
+        let (engine, version) = (server.engine.name(), server.version);
+        let ports = Port::reserve_range(3, true);
+        let spec = format!(
+            "format = 1\nname = \"watched\"\n[hosts]\nhere = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.fleet]\nversion = \"{version}\"\ntopology = \"cluster\"\nhosts = [\"here\"]\nshards = 3\n\
+             port = {}\nsurvives = \"nothing\"\nconfig.requirepass = {{ env = \"ADMIN\" }}\n",
+            ports[0].number(),
+        );
+        let path = Path::new("/watched/spec.toml");
+        let passwords = Passwords { fixed_value: Some(ADMIN.value()) };
+        let fleet =
+            LocalFleet::render(&SpecFiles::default().with_file(path, spec), path, Some(passwords)).unwrap();
+        let deployment = &fleet.model.deployments[0];
+        let start = |node| fleet.launch(server, deployment, node).login(None, &ADMIN.value()).start();
+        let _nodes: Vec<RunningServer> = deployment.nodes.iter().map(start).collect();
+        let client = server.client.as_ref().unwrap();
+        let client_name = client.file_name().unwrap().to_str().unwrap();
+        let shims = Shims::new(&fleet.root(), &[client]);
+        let output = Command::new("sh")
+            .arg(fleet.root().join("out/fleet/bootstrap.sh"))
+            .args(["--wait", "40"])
+            .env("PATH", shims.bin_dir())
+            .env("CACHE_CLI", shims.bin_dir().join(client_name))
+            .env("REDISCLI_AUTH", ADMIN.value())
+            .output()
+            .unwrap();
+        let printed = [output.stdout, output.stderr].concat();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
+        assert_eq!(find_leak(&printed, &[ADMIN]), None);
+        // The client reads its password from `REDISCLI_AUTH`, so other programs of that script also have it.
+        shims.assert_no_leak(&["REDISCLI_AUTH"], &[client_name]);
+    }
+}
+
 /// Files with secrets are only accessible to their owner.
 fn assert_secret_files_are_private(root: &Path) {
-    let files = crate::support::files::tree(root);
+    let files = cachewright_test_servers::files::tree(root);
     for (path, bytes) in files.iter().filter(|(path, _)| !path.starts_with("shims")) {
         if find_leak(bytes, &ALL_CANARIES).is_some() {
             let mode = std::fs::metadata(root.join(path)).unwrap().mode() & 0o777;

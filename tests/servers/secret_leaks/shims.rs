@@ -4,8 +4,9 @@
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use cachewright_test_servers::files::write;
+
 use crate::support::canary::find_leak;
-use crate::support::files::write;
 
 const PROGRAMS: [&str; 30] = [
     "awk",

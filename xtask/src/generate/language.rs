@@ -61,7 +61,7 @@ impl Section {
         match self.kind {
             SectionKind::OneKey => text.push_str(" It has either `env` or `file`."),
             SectionKind::WithSentinelSettings => {
-                text.push_str(" `cachewright catalog NAME` explains each of Sentinel's settings.");
+                text.push_str(" `cachewright explain NAME` explains each of Sentinel's settings.");
             }
             SectionKind::Root | SectionKind::Plain => {}
         }

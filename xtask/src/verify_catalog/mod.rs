@@ -44,8 +44,8 @@ mod tests {
     use super::*;
 
     #[test]
-    #[ignore = "needs servers: run scripts/test"]
-    fn the_catalog_matches_every_installed_server() {
+    #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+    fn heavy_the_catalog_matches_every_installed_server() {
         let root = crate::repo_path(".servers");
         let dirs: Vec<_> = std::fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).collect();
         let redis: &[_] = &[(Aspect::Names, 200), (Aspect::Defaults, 120), (Aspect::Ranges, 50)];

@@ -17,7 +17,7 @@ fn deployment(report: &AnalyzeReport<'_>, analysis: &Analysis<'_>) -> Value {
     let mut value = common_fields(report, analysis.name, &analysis.metrics, &analysis.nodes);
     value["prediction"] = match &analysis.prediction {
         Some(Ok(known)) => prediction(known),
-        Some(Err(reason)) => json!({ "cannotTell": reason }),
+        Some(Err(reason)) => json!({ "cannotTell": reason.to_string() }),
         None => Value::Null,
     };
     value["keys"] = analysis.usage.as_ref().map(|usage| key_usage(analysis, usage)).into();

@@ -7,7 +7,7 @@ mod usage;
 
 use cachewright_diagnostic::builtin::NOT_CHECKED;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
-use cachewright_diagnostic::output::{HumanOptions, LiveFormat, ci};
+use cachewright_diagnostic::output::{HumanOptions, LiveFormat, ci, help};
 use cachewright_diagnostic::{Diagnostic, Level, Rule, Sources};
 use cachewright_live::Error;
 use cachewright_live::advice::advice;
@@ -49,12 +49,8 @@ impl<'a> AnalyzeReport<'a> {
     /// A diagnostic's help, followed by the line to edit if it is about a setting.
     fn help_with_location(&self, node: &MeasuredNode<'_>, diagnostic: &Diagnostic) -> String {
         let syntax = diagnostic.syntax(self.sources);
-        let help = diagnostic
-            .help
-            .iter()
-            .map(|help| cachewright_diagnostic::output::help::render(help, syntax))
-            .collect::<Vec<_>>()
-            .join("; ");
+        let help =
+            diagnostic.help.iter().map(|help| help::render(help, syntax)).collect::<Vec<_>>().join("; ");
         let is_about_setting = diagnostic.help.iter().any(|help| help.suggestion.is_some())
             || diagnostic.span() != node.spec_node.map(|declared| declared.group_name().span);
         match self.file_and_line(diagnostic) {

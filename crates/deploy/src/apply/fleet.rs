@@ -123,7 +123,7 @@ impl<'a> Fleet<'a> {
                 Ok(opened) => Some(opened.into()),
                 Err(HostError::Locked(holder)) => return Err(Error::Locked(holder)),
                 Err(error) => {
-                    // No step needs a host without selected nodes, so that may be down.
+                    // A host without selected nodes may be down. Its old units then stay where they are.
                     if is_required {
                         problems.push(HostProblem { host: name.clone(), text: error.to_string() });
                     }

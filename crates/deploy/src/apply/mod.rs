@@ -28,7 +28,7 @@ const DATA_WAIT_FACTOR: u32 = 10;
 
 pub struct Options {
     pub goal: Goal,
-    pub allowed: Vec<Risk>,
+    pub accepted: Vec<Risk>,
     /// How long a condition may take to hold.
     pub wait: Duration,
 }
@@ -56,8 +56,8 @@ pub enum Error {
     NotReady(Vec<HostProblem>),
     /// The plan has manual steps.
     Blocked(Vec<Step>),
-    /// The plan has risks that are not allowed.
-    NotAllowed(Vec<Step>),
+    /// The plan has risks that were not accepted.
+    NotAccepted(Vec<Step>),
     Declined,
     TimedOut {
         group: String,
@@ -136,9 +136,9 @@ impl<'r, 'a> Run<'r, 'a> {
                 self.approve(&steps)?;
             } else if let Err(reason) = self.check(step, &step.requires) {
                 self.pause(&step.group, reason)?;
-            } else if !self.is_allowed(step) {
+            } else if !self.is_accepted(step) {
                 // A new plan can have risks that the approved one did not.
-                return Err(Error::NotAllowed(steps));
+                return Err(Error::NotAccepted(steps));
             } else {
                 self.take(step)?;
             }
@@ -146,8 +146,8 @@ impl<'r, 'a> Run<'r, 'a> {
         }
     }
 
-    fn is_allowed(&self, step: &Step) -> bool {
-        step.risks.iter().all(|warning| self.options.allowed.contains(&warning.risk))
+    fn is_accepted(&self, step: &Step) -> bool {
+        step.risks.iter().all(|warning| self.options.accepted.contains(&warning.risk))
     }
 
     /// A plan can grow, for example once stopped servers have started and show their state.
@@ -158,8 +158,8 @@ impl<'r, 'a> Run<'r, 'a> {
 
     fn approve(&mut self, steps: &[Step]) -> Result<(), Error> {
         self.fleet.preflight(steps)?;
-        if !steps.iter().all(|step| self.is_allowed(step)) {
-            return Err(Error::NotAllowed(steps.to_vec()));
+        if !steps.iter().all(|step| self.is_accepted(step)) {
+            return Err(Error::NotAccepted(steps.to_vec()));
         }
         if !self.console.confirm(steps) {
             return Err(Error::Declined);
@@ -296,6 +296,13 @@ impl Fleet<'_> {
     pub fn first_unhealthy(&self) -> Option<(String, Unmet)> {
         let mut selected = self.groups.iter().filter(|group| group.is_fully_selected());
         selected.find_map(|group| Some((group.name.clone(), group.check(group.health(), &[]).err()?)))
+    }
+
+    /// Whether a selected server gave no usable reply, although it is not known to be stopped.
+    pub fn has_unresponsive_server(&self) -> bool {
+        let mut members = self.groups.iter().flat_map(|group| &group.members);
+        members
+            .any(|member| member.is_selected && matches!(member.status, crate::plan::Status::Unresponsive(_)))
     }
 
     /// Reads the state once more after a failure, as far as that is possible.

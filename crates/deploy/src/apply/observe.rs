@@ -5,7 +5,10 @@ use std::collections::btree_map::Entry;
 use std::path::Path;
 use std::sync::Arc;
 
-use cachewright_live::{Address, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Timeouts};
+use cachewright_live::{
+    Address, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Timeouts, connect_options,
+    declared_address, observe_node, run_concurrently,
+};
 use cachewright_model::{AnyNode, Model, SecretSource, Topology, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::text::acl::Sensitive;
@@ -89,13 +92,9 @@ impl Probe<'_> {
         node: &AnyNode<'_>,
         options: &ConnectOptions,
     ) -> Result<NodeState, cachewright_live::Error> {
-        let read = async |()| {
-            cachewright_live::observe_node(self.model, node, options, self.timeouts, self.without_napi_ids)
-                .await
-        };
-        cachewright_live::run_concurrently([()].into_iter(), 1, read)
-            .pop()
-            .unwrap_or(Err(cachewright_live::Error::Timeout))
+        let read =
+            async |()| observe_node(self.model, node, options, self.timeouts, self.without_napi_ids).await;
+        run_concurrently([()].into_iter(), 1, read).pop().unwrap_or(Err(cachewright_live::Error::Timeout))
     }
 
     fn declared(
@@ -170,8 +169,7 @@ impl<'a> Fleet<'a> {
             read_file: &read_file,
             ..*self.access
         };
-        let options =
-            |login| cachewright_live::connect_options(self.model, &[node.node], &access(login)).remove(0);
+        let options = |login| connect_options(self.model, &[node.node], &access(login)).remove(0);
         let base = options(None)?;
         let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
         let admin = match node.node {
@@ -253,8 +251,7 @@ impl<'a> Fleet<'a> {
         let due: Vec<_> =
             self.nodes.iter().zip(&self.logins).filter(|(node, _)| is_due(&node.node.group_dir())).collect();
         let results = in_parallel(&due, self.access.concurrency, |(node, ways)| {
-            let is_direct =
-                overrides.contains_key(&cachewright_live::declared_address(model, &node.node).to_string());
+            let is_direct = overrides.contains_key(&declared_address(model, &node.node).to_string());
             let is_same = |server: &&Observed<'_>| {
                 server.node.is_some_and(|other| std::ptr::eq(other.node(), node.node.node()))
             };
@@ -262,10 +259,9 @@ impl<'a> Fleet<'a> {
         });
         for ((node, _), result) in due.into_iter().zip(results) {
             let ((state, options), on_host) = result.map_err(|error| self.host_error(node, &error))?;
-            let read_file = |_: &str, _: &str| node.certificate.clone();
             let context = DriftContext {
                 secrets: &node.secrets,
-                host_files: Some(&read_file),
+                certificate_file: node.certificate.as_deref(),
                 now: time::OffsetDateTime::now_utc(),
             };
             let mut server = match change::compare_alone(model, &node.node, &state, &context) {

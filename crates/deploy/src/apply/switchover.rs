@@ -141,8 +141,8 @@ impl Fleet<'_> {
         let address = |(sentinel, name): &mut (RedisClient, &str)| {
             sentinel.query_strings(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])
         };
-        // The servers have already switched. `SENTINEL FAILOVER` makes the sentinels choose the same server,
-        // because of its priority, and announce it without waiting for a timeout.
+        // The servers have already switched. On `SENTINEL FAILOVER`, one sentinel chooses the same server,
+        // because of its priority, and tells the others without waiting for a timeout.
         let before: Vec<Vec<String>> = sentinels.iter_mut().map(address).collect::<Result<_, _>>()?;
         let mut results =
             sentinels.iter_mut().map(|(sentinel, name)| sentinel.command(&["SENTINEL", "FAILOVER", name]));

@@ -9,11 +9,11 @@ use time::{Date, OffsetDateTime};
 
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
-/// Checks the date of a server's certificate, and compares it with a copy of its file if there is one.
+/// Checks the date of a server's certificate, and compares it with the content of its file if that is known.
 pub(super) fn compare(
     spec: &Spanned<TlsSpec>,
     served: &PeerCertificate,
-    read_copy: impl Fn(&str) -> Option<Vec<u8>>,
+    file: Option<&[u8]>,
     supports_config_set: bool,
     now: OffsetDateTime,
 ) -> Option<Change> {
@@ -32,7 +32,7 @@ pub(super) fn compare(
             Action::Restart
         }
     };
-    let on_disk = path.and_then(|path| read_copy(&path.value)).and_then(|pem| first_certificate(&pem));
+    let on_disk = file.and_then(first_certificate);
     if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {
         let wanted = valid_until(&on_disk).map_or(ComparedValue::Unknown, text);
         let note = format!(

@@ -57,16 +57,7 @@ pub(crate) fn shared_changes<'a>(
 
 /// Covers everything that is printed. The span is left out because it may differ between nodes.
 fn grouping_key(difference: &Change) -> String {
-    let Change {
-        subject,
-        class,
-        wanted,
-        live,
-        action,
-        note,
-        drift_source: source,
-        span: _,
-        allows_anonymous_access: _,
-    } = difference;
-    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {source:?}")
+    let Change { subject, class, wanted, live, action, note, span: _, allows_anonymous_access: _ } =
+        difference;
+    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?}")
 }

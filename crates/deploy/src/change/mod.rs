@@ -3,7 +3,6 @@
 
 pub(crate) mod certificate;
 pub(crate) mod expected;
-mod files;
 pub(crate) mod group;
 pub(crate) mod grouping;
 pub(crate) mod hazards;
@@ -23,16 +22,15 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{Identity, NodeState};
+use cachewright_live::{Error, Identity, NodeState};
 use cachewright_model::{AnyNode, Checked, Model, SecretSource};
 
-pub use self::files::HostFileReader;
 pub(crate) use self::group::monitor::monitor_commands;
 pub(crate) use self::group::roles::same_host;
 pub(crate) use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::totals::DriftTotals;
-pub use self::types::{Action, Change, ChangeClass, DriftSource, Risk, Subject};
+pub use self::types::{Action, Change, ChangeClass, Risk, Subject};
 pub(crate) use self::types::{ComparedValue, PasswordArgument, ServerCommand};
 pub(crate) use self::versions::version_warnings;
 use crate::drift::baseline::AcceptedChange;
@@ -45,7 +43,7 @@ pub(crate) const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "pr
 pub struct NodeReport<'m> {
     pub node: AnyNode<'m>,
     /// The differences, or why the node could not be checked.
-    pub outcome: Result<Vec<Change>, cachewright_live::Error>,
+    pub outcome: Result<Vec<Change>, Error>,
     /// Differences that a baseline accepts: `Baseline::apply` moves them here.
     pub accepted: Vec<AcceptedChange>,
 }
@@ -62,8 +60,8 @@ impl NodeReport<'_> {
 pub struct DriftContext<'a> {
     /// The secrets that the spec refers to.
     pub secrets: &'a dyn SecretSource,
-    /// Copies of the hosts' files, if there are any.
-    pub host_files: Option<HostFileReader<'a>>,
+    /// The content of the `cert-file` on the host. Only `apply` can read it, and it compares one node at a time.
+    pub certificate_file: Option<&'a [u8]>,
     /// The current time, for certificate expiry.
     pub now: time::OffsetDateTime,
 }
@@ -85,10 +83,7 @@ pub fn compare<'m>(
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
     group::compare(model, states, &mut reports);
     group::monitor::compare(model, states, &mut reports);
-    compare_certificates(model, states, &mut reports, context);
-    if let Some(copies) = context.host_files {
-        files::add_drift_sources(model, states, &mut reports, copies, &secrets);
-    }
+    compare_certificates(states, &mut reports, context);
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
             // A server that lets anyone in is the most urgent difference, so it comes first.
@@ -106,12 +101,12 @@ pub(crate) fn compare_alone(
     node: &AnyNode<'_>,
     state: &NodeState,
     context: &DriftContext<'_>,
-) -> Result<Vec<Change>, cachewright_live::Error> {
+) -> Result<Vec<Change>, Error> {
     let states = [(*node, state.clone())];
     let outcome = compare_node(model, node, state, &SecretCache::new(context.secrets));
     let mut reports = [NodeReport { node: *node, outcome, accepted: Vec::new() }];
     group::monitor::compare(model, &states, &mut reports);
-    compare_certificates(model, &states, &mut reports, context);
+    compare_certificates(&states, &mut reports, context);
     let [report] = reports;
     report.outcome
 }
@@ -122,8 +117,8 @@ pub(crate) fn compare_node(
     node: &AnyNode<'_>,
     state: &NodeState,
     secrets: &SecretCache<'_>,
-) -> Result<Vec<Change>, cachewright_live::Error> {
-    let unexpected = |identity: &Identity| Err(cachewright_live::Error::UnknownServer(identity.to_string()));
+) -> Result<Vec<Change>, Error> {
+    let unexpected = |identity: &Identity| Err(Error::UnknownServer(identity.to_string()));
     match (node, state) {
         (_, NodeState::Unknown(error)) => Err(error.clone()),
         (AnyNode::Server(deployment, node), NodeState::Server(reported))
@@ -162,7 +157,7 @@ fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec
             let others: Vec<String> = others.collect();
             let reason =
                 format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
-            all[*index].1 = NodeState::Unknown(cachewright_live::Error::UnknownServer(reason));
+            all[*index].1 = NodeState::Unknown(Error::UnknownServer(reason));
         }
     }
     distinct
@@ -170,7 +165,6 @@ fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec
 
 /// Adds differences of the servers' certificates.
 fn compare_certificates(
-    model: &Model,
     states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
     context: &DriftContext<'_>,
@@ -178,9 +172,13 @@ fn compare_certificates(
     for ((node, state), report) in states.iter().zip(reports) {
         let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
-        let host = &model.host(node.host()).name.value;
         let supports_config_set = matches!(node, AnyNode::Server(..));
-        let copy = |path: &str| context.host_files.and_then(|copies| copies(host, path));
-        differences.extend(certificate::compare(spec, served, copy, supports_config_set, context.now));
+        differences.extend(certificate::compare(
+            spec,
+            served,
+            context.certificate_file,
+            supports_config_set,
+            context.now,
+        ));
     }
 }

@@ -33,10 +33,9 @@ impl DriftTotals {
                 match change.class {
                     class if class.counts_as_drift(deny_expected) => totals.differences += 1,
                     ChangeClass::Unreadable => totals.unreadable_items += 1,
-                    ChangeClass::Changed
-                    | ChangeClass::NotInSpec
-                    | ChangeClass::AtRestart
-                    | ChangeClass::Expected => totals.expected_changes += 1,
+                    ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::Expected => {
+                        totals.expected_changes += 1;
+                    }
                 }
             }
             totals.drifted_nodes += usize::from(totals.differences > before);

@@ -44,7 +44,7 @@ pub enum Subject {
     Keyspace(String),
     /// A file that the server does not read itself.
     File(String),
-    /// The files on its host.
+    /// Its rendered files. Only `diff` reports these.
     Files,
 }
 
@@ -116,8 +116,6 @@ pub enum ChangeClass {
     Changed,
     /// The spec does not set it, and it is not the server's default.
     NotInSpec,
-    /// The server matches the spec, but a file on its host does not, so the next start would change the server.
-    AtRestart,
     /// An expected change, such as a failover or a limit of the machine. It is drift only with `--deny moved`.
     #[strum(serialize = "moved")]
     Expected,
@@ -126,13 +124,8 @@ pub enum ChangeClass {
 }
 
 impl ChangeClass {
-    pub const ALL: [ChangeClass; 5] = [
-        ChangeClass::Changed,
-        ChangeClass::NotInSpec,
-        ChangeClass::AtRestart,
-        ChangeClass::Expected,
-        ChangeClass::Unreadable,
-    ];
+    pub const ALL: [ChangeClass; 4] =
+        [ChangeClass::Changed, ChangeClass::NotInSpec, ChangeClass::Expected, ChangeClass::Unreadable];
 
     pub fn name(self) -> &'static str {
         self.into()
@@ -140,52 +133,12 @@ impl ChangeClass {
 
     /// Whether it always counts as drift.
     pub const fn is_drift(self) -> bool {
-        matches!(self, ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart)
+        matches!(self, ChangeClass::Changed | ChangeClass::NotInSpec)
     }
 
     /// Whether it counts as drift. With `deny_expected`, expected changes do too.
     pub(crate) const fn counts_as_drift(self, deny_expected: bool) -> bool {
         self.is_drift() || (deny_expected && matches!(self, ChangeClass::Expected))
-    }
-}
-
-/// Where a difference comes from: the first of rendered file, working file and running server that differs from the spec.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
-#[strum(serialize_all = "kebab-case")]
-pub enum DriftSource {
-    /// The rendered file on the host is old.
-    NotRolledOut,
-    /// The rendered file is right, and the next start uses it.
-    #[strum(serialize = "pending-restart")]
-    Pending,
-    /// The server saved its own value in the working file (`CONFIG REWRITE`), where it stays until the next changed
-    /// roll-out.
-    Rewritten,
-    /// `Pending` or `Rewritten`. The checksum of a file with secrets cannot be verified.
-    PendingOrRewritten,
-    /// Set only on the running server, and lost at the next restart.
-    RunningOnly,
-}
-
-impl DriftSource {
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
-}
-
-impl fmt::Display for DriftSource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            DriftSource::NotRolledOut => "not rolled out: the rendered file on the host does not have it",
-            DriftSource::Pending => "rolled out; takes effect at the next restart",
-            DriftSource::Rewritten => {
-                "CONFIG REWRITE saved it in the working file: it stays until the next changed roll-out or `start.sh --renew`"
-            }
-            DriftSource::PendingOrRewritten => {
-                "the working file differs from the rendered one: a restart is due, or CONFIG REWRITE was run"
-            }
-            DriftSource::RunningOnly => "set only on the running server: lost at the next restart",
-        })
     }
 }
 
@@ -211,7 +164,7 @@ impl fmt::Display for ComparedValue {
     }
 }
 
-/// A kind of harm that `apply` only risks if `--allow` names it.
+/// A kind of harm that `apply` only risks if `--accept` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, strum::Display)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Risk {
@@ -327,8 +280,6 @@ pub struct Change {
     /// Where the spec sets the wanted value.
     pub span: Option<Span>,
     pub note: Option<String>,
-    /// Where it comes from, if there are copies of the host's files.
-    pub drift_source: Option<DriftSource>,
     /// Whether it allows anonymous access. Such a difference is reported first.
     pub allows_anonymous_access: bool,
 }
@@ -348,7 +299,6 @@ impl Change {
             action: None,
             span: None,
             note: None,
-            drift_source: None,
             allows_anonymous_access: false,
         }
     }

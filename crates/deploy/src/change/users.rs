@@ -11,6 +11,7 @@ use cachewright_model::{Deployment, Node, Sentinel, SentinelSet, Setting, Settin
 use cachewright_render::{password_hash, password_index, sha256_hex};
 use cachewright_servers::catalog::{Catalog, Engine, Version, acl};
 use cachewright_servers::text::acl::{AclFile, AclRule, Sensitive, write_rule};
+use cachewright_servers::text::conf;
 use cachewright_servers::value::Value;
 
 use super::secrets::{SecretCache, missing_secret_reason};
@@ -602,6 +603,5 @@ fn with_rules(words: &[&str], declared: &ExpectedUser) -> ServerCommand {
 
 /// A name, quoted for redis-cli.
 pub(super) fn quote_arg(name: &str) -> String {
-    cachewright_servers::text::conf::quote_conf(name.as_bytes())
-        .map_or_else(|_| name.to_owned(), std::borrow::Cow::into_owned)
+    conf::quote_conf(name.as_bytes()).map_or_else(|_| name.to_owned(), std::borrow::Cow::into_owned)
 }

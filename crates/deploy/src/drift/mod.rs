@@ -3,26 +3,22 @@
 pub mod baseline;
 pub mod report;
 
-use std::path::Path;
-
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_live::{ConnectionDetails, FleetAccess};
+use cachewright_live::redis_cloud::CloudError;
+use cachewright_live::{ConnectionDetails, Error, FleetAccess, ServiceError, observe};
 use cachewright_model::spec::{Date, Platform};
 use cachewright_model::{AnyNode, Checked, Deployment, Model};
 use cachewright_scan::Stack;
 use cachewright_scan::existing::managed;
-use cachewright_scan::files::ConfinedReader;
 
 use crate::change;
 use crate::change::managed::OldSide;
-use crate::change::{Change, DriftContext, HostFileReader, NodeReport};
+use crate::change::{Change, DriftContext, NodeReport};
 use crate::drift::baseline::Baseline;
 use crate::plan::{self, Step};
 
 #[derive(Clone, Copy)]
 pub struct DriftOptions<'a> {
-    /// Holds copies of the hosts' files, as `HOST/PATH`.
-    pub host_files_dir: Option<&'a Path>,
     pub baseline: Option<&'a Baseline>,
     pub today: Date,
     /// What the APIs of managed services report. They are then not asked at their endpoints.
@@ -32,7 +28,7 @@ pub struct DriftOptions<'a> {
 /// The caches of one platform, or why they could not be read.
 pub struct ServiceReport {
     pub platform: Platform,
-    pub caches: Result<Stack, String>,
+    pub caches: Result<Stack, CloudError>,
 }
 
 pub struct Drift<'m> {
@@ -51,19 +47,17 @@ pub fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
-    DriftOptions { host_files_dir: copies_dir, baseline, today, services }: DriftOptions<'_>,
+    DriftOptions { baseline, today, services }: DriftOptions<'_>,
     on_done: impl Fn(),
 ) -> Drift<'m> {
     let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());
     let (reported, queried): (Vec<_>, Vec<_>) = selected.iter().partition(|node| service(node).is_some());
-    let states = cachewright_live::observe(model, &queried, access, on_done);
-    let reader = copies_dir.and_then(|dir| dir.canonicalize().ok()).map(|dir| ConfinedReader::for_dir(&dir));
-    let read_copy = |host: &str, path: &str| {
-        reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
+    let states = observe(model, &queried, access, on_done);
+    let context = DriftContext {
+        secrets: access.secrets,
+        certificate_file: None,
+        now: time::OffsetDateTime::now_utc(),
     };
-    let copies = copies_dir.is_some().then_some(&read_copy as HostFileReader<'_>);
-    let context =
-        DriftContext { secrets: access.secrets, host_files: copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
     // Before the managed caches are added, because it pairs each report with one of `states`.
     let steps = plan::for_drift(model, &states, &nodes);
@@ -71,7 +65,7 @@ pub fn detect<'m>(
         let AnyNode::Server(deployment, _) = node else { return None };
         Some(NodeReport {
             node,
-            outcome: compare_reported(deployment, service(&node)?).map_err(cachewright_live::Error::Service),
+            outcome: compare_reported(deployment, service(&node)?).map_err(Error::Service),
             accepted: Vec::new(),
         })
     }));
@@ -89,7 +83,7 @@ pub fn detect<'m>(
     }
 }
 
-fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, String> {
+fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, ServiceError> {
     let stack = report.caches.as_ref().map_err(Clone::clone)?;
     let subscription = |deployment: &Deployment| Some(deployment.spec.managed.as_ref()?.subscription?.value);
     let named = stack
@@ -102,13 +96,10 @@ fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<V
             .and_then(|mut model| model.deployments.pop());
         match (found, diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint())) {
             (Some(found), None) => Ok((cache, found)),
-            (_, error) => Err(format!(
-                "cannot interpret what the service reports: {}",
-                error.map_or("", |error| &error.title)
-            )),
+            (_, error) => Err(ServiceError::InvalidReport { title: error.map(|error| error.title.clone()) }),
         }
     };
-    let mut found = named.map(lower).collect::<Result<Vec<_>, String>>()?;
+    let mut found = named.map(lower).collect::<Result<Vec<_>, _>>()?;
     found.retain(|(_, other)| {
         subscription(deployment).is_none_or(|id| subscription(other).is_none_or(|other| other == id))
     });
@@ -118,10 +109,7 @@ fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<V
             deployment,
             OldSide::Reported(&|name| cache.is_unknown(name)),
         )),
-        [] => Err(format!(
-            "{} reports no cache of this name that cachewright can read",
-            report.platform.title()
-        )),
-        _ => Err("several caches have this name; on Redis Cloud, set `managed.subscription`".to_owned()),
+        [] => Err(ServiceError::NotFound(report.platform)),
+        _ => Err(ServiceError::Ambiguous),
     }
 }

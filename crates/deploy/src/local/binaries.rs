@@ -14,6 +14,7 @@ const SERVERS_VARIABLE: &str = "CACHEWRIGHT_SERVERS";
 pub struct Binaries(Vec<(Release, PathBuf)>);
 
 /// A group whose declared version is not installed.
+#[derive(Debug, Clone)]
 pub struct VersionNote {
     pub group: String,
     pub wanted: Release,

@@ -6,7 +6,7 @@ use cachewright_model::spec::{Date, Layers};
 use cachewright_model::{Model, spec};
 use cachewright_scan::input::Input;
 
-use crate::local::{Binaries, LocalFleet, VersionNote};
+use crate::local::{Binaries, LocalError, LocalFleet, VersionNote};
 
 pub struct LocalSpec {
     pub compiled: Compiled,
@@ -15,14 +15,17 @@ pub struct LocalSpec {
 }
 
 /// `model` is what `input` compiles to. Fails if a kind of server is not installed.
-pub fn compile(input: &Input, model: &Model, fleet: &LocalFleet, today: Date) -> Result<LocalSpec, String> {
+pub fn compile(
+    input: &Input,
+    model: &Model,
+    fleet: &LocalFleet,
+    today: Date,
+) -> Result<LocalSpec, LocalError> {
     let binaries = Binaries::find();
     let notes = binaries.differences(model);
-    let missing = notes.iter().filter(|note| note.found.is_none());
-    let missing: Vec<String> =
-        missing.map(|note| format!("`{}` needs {}: {}", note.group, note.wanted, note.advice())).collect();
+    let missing: Vec<_> = notes.iter().filter(|note| note.found.is_none()).cloned().collect();
     if !missing.is_empty() {
-        return Err(missing.join("\nerror: "));
+        return Err(LocalError::NotInstalled(missing));
     }
     fleet.check_addresses(model)?;
     let mut diagnostics = Diagnostics::default();

@@ -4,11 +4,12 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use cachewright_live::crypto_provider;
 use cachewright_render::sha256_hex;
 use cachewright_scan::files::write_atomic;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-use super::LocalFleet;
+use super::{LocalError, LocalFleet};
 
 /// The name in the certificate that all servers share.
 pub(super) const SERVER_NAME: &str = "localhost";
@@ -17,30 +18,27 @@ pub(super) const CERT_FILE: &str = "tls/server.pem";
 pub(super) const KEY_FILE: &str = "tls/server.key";
 const PASSWORD_DIGITS: usize = 32;
 
-pub(super) fn create_dir(dir: &Path) -> Result<(), String> {
+pub(super) fn create_dir(dir: &Path) -> Result<(), LocalError> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(dir)
-        .map_err(|error| format!("cannot create {}: {error}", dir.display()))
+        .map_err(|error| LocalError::CreateDir { path: dir.to_owned(), error })
 }
 
-fn write(path: &Path, text: &str) -> Result<(), String> {
+fn write(path: &Path, text: &str) -> Result<(), LocalError> {
     create_dir(path.parent().unwrap_or(path))?;
-    write_atomic(path, text.as_bytes(), 0o600)
+    Ok(write_atomic(path, text.as_bytes(), 0o600)?)
 }
 
 impl LocalFleet {
-    pub(super) fn create_secret(path: &Path) -> Result<(), String> {
+    pub(super) fn create_secret(path: &Path) -> Result<(), LocalError> {
         let mut random = [0; PASSWORD_DIGITS];
-        cachewright_live::crypto_provider()
-            .secure_random
-            .fill(&mut random)
-            .map_err(|_| "cannot get random bytes")?;
+        crypto_provider().secure_random.fill(&mut random).map_err(|_| LocalError::NoRandomBytes)?;
         if path.exists() { Ok(()) } else { write(path, &sha256_hex(&random)[..PASSWORD_DIGITS]) }
     }
 
-    pub(super) fn create_certificates(&self) -> Result<(), String> {
+    pub(super) fn create_certificates(&self) -> Result<(), LocalError> {
         if self.path(CERT_FILE).exists() {
             return Ok(());
         }
@@ -54,8 +52,7 @@ impl LocalFleet {
                 CertificateParams::new([SERVER_NAME.to_owned()])?.signed_by(&key, &authority)?;
             Ok([(CA_FILE, authority.pem()), (KEY_FILE, key.serialize_pem()), (CERT_FILE, certificate.pem())])
         };
-        let files =
-            generate().map_err(|error: rcgen::Error| format!("cannot create certificates: {error}"))?;
+        let files = generate().map_err(LocalError::Certificates)?;
         files.iter().try_for_each(|(name, text)| write(&self.path(name), text))
     }
 }

@@ -3,6 +3,7 @@
 mod binaries;
 pub mod compile;
 mod credentials;
+mod error;
 pub mod report;
 mod rewrite;
 
@@ -10,10 +11,12 @@ use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
+use cachewright_model::spec;
 use cachewright_render::{Artifact, PYTHON_DIR};
 use cachewright_scan::files::write_atomic;
 
 pub(crate) use self::binaries::{Binaries, VersionNote};
+pub use self::error::LocalError;
 use crate::apply::Error;
 use crate::apply::host::process::ProcessHost;
 use crate::apply::host::{Host, HostError};
@@ -26,16 +29,14 @@ pub struct LocalFleet {
 
 impl LocalFleet {
     /// The fleet of the spec with this name, whether it exists or not.
-    pub fn new(spec: &str) -> Result<Self, String> {
+    pub fn new(spec: &str) -> Result<Self, LocalError> {
         let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let state = || variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
         let parent = variable(DIR_VARIABLE).or_else(|| Some(state()?.join("cachewright")));
         let dir = parent.and_then(|parent| std::path::absolute(parent.join(spec)).ok());
-        match dir.filter(|dir| dir.to_str().is_some_and(cachewright_model::spec::is_plain_path)) {
+        match dir.filter(|dir| dir.to_str().is_some_and(spec::is_plain_path)) {
             Some(dir) => Ok(LocalFleet { dir }),
-            None => Err(format!(
-                "set {DIR_VARIABLE} to a directory for local servers, with only letters, digits and `-_.+@:/` in its path"
-            )),
+            None => Err(LocalError::NoUsableDir),
         }
     }
 
@@ -54,7 +55,7 @@ impl LocalFleet {
     }
 
     /// Replaces the Python clients.
-    pub fn write_clients(&self, files: &[Artifact]) -> Result<(), String> {
+    pub fn write_clients(&self, files: &[Artifact]) -> Result<(), LocalError> {
         // It may not exist yet.
         let _ = fs::remove_dir_all(self.python_dir());
         for file in files {

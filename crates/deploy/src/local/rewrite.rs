@@ -12,9 +12,9 @@ use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::value::parse_size;
 
-use super::LocalFleet;
 use super::binaries::Binaries;
 use super::credentials::{CA_FILE, CERT_FILE, KEY_FILE, SERVER_NAME, create_dir};
+use super::{LocalError, LocalFleet};
 
 /// Settings that name an address, a file, a program or a processor of the real host, or that need root.
 const HOST_SETTINGS: [&str; 28] = [
@@ -152,7 +152,7 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
 
 impl LocalFleet {
     /// Rewrites the merged layers of `model`, and creates the secrets and certificates that they then refer to.
-    pub fn rewrite(&self, root: &mut RawTable, model: &Model, binaries: &Binaries) -> Result<(), String> {
+    pub fn rewrite(&self, root: &mut RawTable, model: &Model, binaries: &Binaries) -> Result<(), LocalError> {
         let mut rewriter = Rewriter { fleet: self, secrets: Vec::new(), has_tls: false };
         move_to_hosts(root, model);
         for host in &model.hosts {
@@ -182,22 +182,14 @@ impl LocalFleet {
     }
 
     /// macOS has only 127.0.0.1 by default.
-    pub(crate) fn check_addresses(&self, model: &Model) -> Result<(), String> {
+    pub(crate) fn check_addresses(&self, model: &Model) -> Result<(), LocalError> {
         let is_missing = |address: &String| {
             TcpListener::bind((address.as_str(), 0))
                 .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
         };
         let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
-        let commands: String = addresses
-            .filter(is_missing)
-            .flat_map(|address| ["\n  sudo ifconfig lo0 alias ".to_owned(), address])
-            .collect();
-        if commands.is_empty() {
-            return Ok(());
-        }
-        Err(format!(
-            "this machine lacks the loopback addresses for the hosts. On macOS, add them until the next boot:{commands}"
-        ))
+        let missing: Vec<String> = addresses.filter(is_missing).collect();
+        if missing.is_empty() { Ok(()) } else { Err(LocalError::MissingAddresses(missing)) }
     }
 
     /// Each machine gets a loopback address of its own, so that ports need not change. It does not depend on the other

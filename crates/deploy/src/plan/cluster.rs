@@ -167,8 +167,8 @@ impl Planner<'_> {
             if let Some((primary, heir)) = self.group.heir(&shard) {
                 self.switch_over(Phase::Reshape, &primary.clone(), &heir.name.clone(), false);
             }
-            // All nodes of this shard replicate from other shards. A replica only becomes an empty primary
-            // through `CLUSTER RESET`, which also makes it forget the cluster.
+            // All nodes of this shard replicate from other shards. `CLUSTER RESET` makes one an empty primary
+            // in every version, but it also forgets the cluster, and must meet it again.
             if self.group.leader(&shard).is_none() {
                 let first = &shard.members[0];
                 self.add_disruptive(Phase::Reshape, first, Operation::Detach);

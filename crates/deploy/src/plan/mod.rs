@@ -110,7 +110,7 @@ impl Planner<'_> {
         if *self.goal == Goal::Everything {
             self.restart_nodes();
         }
-        // Moving slots and removing members affects every node, so a partial selection does neither.
+        // Moving slots and removing members affects every node, so a partial selection starts neither.
         if self.group.is_fully_selected() {
             self.reshape_cluster()?;
             self.remove_undeclared();

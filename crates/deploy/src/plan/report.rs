@@ -64,9 +64,9 @@ fn risks(steps: &[Step]) -> BTreeSet<Risk> {
     steps.iter().flat_map(|step| &step.risks).map(|warning| warning.risk).collect()
 }
 
-fn allow_flag(steps: &[Step]) -> Option<String> {
+fn accept_flag(steps: &[Step]) -> Option<String> {
     let risks: Vec<String> = risks(steps).iter().map(Risk::to_string).collect();
-    (!risks.is_empty()).then(|| format!("--allow {}", risks.join(",")))
+    (!risks.is_empty()).then(|| format!("--accept {}", risks.join(",")))
 }
 
 /// The numbered steps with their risks. Empty if there are none.
@@ -75,7 +75,7 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
     if steps.is_empty() {
         return page.text;
     }
-    let flag = allow_flag(steps).map(|flag| format!(" (needs {flag})")).unwrap_or_default();
+    let flag = accept_flag(steps).map(|flag| format!(" (needs {flag})")).unwrap_or_default();
     page.line(&page.paint(BOLD, &format!("{title}{flag}:")));
     let (width, mut shown) = (steps.len().to_string().len(), Vec::new());
     for (number, step) in (1..).zip(steps) {
@@ -131,7 +131,7 @@ struct RiskJson<'a> {
     reason: &'a str,
 }
 
-/// The output of `apply --dry-run --format json`.
+/// The output of `plan --format json`.
 pub fn document(steps: &[Step]) -> String {
     cachewright_diagnostic::output::json::to_pretty_json(
         &serde_json::json!({ "format": "cachewright.plan", "version": 1, "steps": json(steps) }),
@@ -194,12 +194,12 @@ pub fn error(error: &Error, options: HumanOptions) -> String {
             });
             ("this needs a manual step first".to_owned(), manual.collect(), String::new())
         }
-        Error::NotAllowed(steps) => {
+        Error::NotAccepted(steps) => {
             let help = format!(
                 "if you accept the risks marked with `!`, add `{}`",
-                allow_flag(steps).unwrap_or_default()
+                accept_flag(steps).unwrap_or_default()
             );
-            ("the plan has risks that are not allowed".to_owned(), Vec::new(), help)
+            ("the plan has risks that you have not accepted".to_owned(), Vec::new(), help)
         }
         Error::Declined => (
             "the plan was not confirmed".to_owned(),

@@ -115,7 +115,7 @@ pub fn truncate_middle(text: &str, width: usize) -> String {
 }
 
 /// Wraps `text` at spaces into lines of at most `width` columns. Longer words are broken.
-pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;
     for word in text.split(' ') {

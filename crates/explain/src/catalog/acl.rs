@@ -8,7 +8,11 @@ use super::periods::{availability, describe_by_version};
 use super::{VersionScope, short_version};
 
 /// A command or subcommand: which versions have it, and its categories.
-pub fn command_page(command: &'static CatalogCommand, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn command_page(
+    command: &'static CatalogCommand,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let mut table = TextTable::new();
     let versions = availability(command, scope).unwrap_or_else(|| scope.title());
     table.row(["  exists in".to_owned(), versions]);
@@ -36,7 +40,7 @@ pub fn command_page(command: &'static CatalogCommand, scope: VersionScope, width
 }
 
 /// The commands of a category.
-pub fn category_page(category: &str, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn category_page(category: &str, scope: VersionScope, width: Option<usize>) -> String {
     // Category membership differs between versions, so show only the newest.
     let newest = catalog::minor(scope.engine, scope.versions.last);
     let scope = match newest {
@@ -63,7 +67,7 @@ pub fn category_page(category: &str, scope: VersionScope, width: Option<usize>) 
     )
 }
 
-pub fn rule_page(rule: &'static AclKeyword, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn rule_page(rule: &'static AclKeyword, scope: VersionScope, width: Option<usize>) -> String {
     let mut table = TextTable::new();
     let since = if rule.since > scope.versions.first {
         format!("{} and later", short_version(rule.since))

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use cachewright_servers::catalog::{
-    ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, MissingFeatureBehavior, RepeatBehavior,
-    SettingOwner, SpecialSyntax, ValueKind,
+    ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, MissingFeatureBehavior, NumericRange,
+    RepeatBehavior, SettingOwner, SpecialSyntax, ValueKind,
 };
 
 use super::page::{self, Page, inline_code};
@@ -12,7 +12,11 @@ use super::periods::describe_by_version;
 use super::{VersionScope, kinds};
 
 /// The page of a directive, wrapped to `width` columns.
-pub fn directive_page(directive: &'static Directive, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn directive_page(
+    directive: &'static Directive,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let facts: Vec<&'static DirectiveFacts> = directive.revisions_in(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", describe_availability(directive, scope));
@@ -170,7 +174,7 @@ fn example(directive: &Directive, facts: &DirectiveFacts) -> Option<(String, Str
 /// A sample value, in spec syntax and in redis.conf syntax.
 fn sample_value(facts: &DirectiveFacts) -> Option<(String, String)> {
     let text = |text: &str| (format!("\"{text}\""), text.to_owned());
-    let number = |numeric: &cachewright_servers::catalog::NumericRange| {
+    let number = |numeric: &NumericRange| {
         let default = facts.default.and_then(|default| default.parse::<i128>().ok());
         default
             .filter(|default| *default != 0)

@@ -95,9 +95,9 @@ fn paragraph<const N: usize>(parts: [(&str, String); N]) -> String {
     let sentences = parts.map(|(label, text)| {
         let text = text.replace('\n', "; ");
         let mut letters = text.chars();
-        match letters.next().filter(|_| label.is_empty()) {
-            Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
-            None => format!("{label}{text}."),
+        match letters.next() {
+            Some(first) if label.is_empty() => format!("{}{}.", first.to_uppercase(), letters.as_str()),
+            _ => format!("{label}{text}."),
         }
     });
     sentences.collect::<Vec<_>>().join(" ")

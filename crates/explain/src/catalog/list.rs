@@ -14,7 +14,7 @@ use super::{VersionScope, kinds};
 const MAX_CELL_WIDTH: usize = 20;
 
 /// Everything that these versions have, in the order of the configuration file.
-pub fn settings_table(scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn settings_table(scope: VersionScope, width: Option<usize>) -> String {
     let mut table =
         TextTable::with_header(["NAME", "VALUE", "DEFAULT", "RUNTIME", "ABOUT"]).overflow(Overflow::Truncate);
     if scope.engine == Engine::Memcached {
@@ -115,8 +115,8 @@ fn list_options(scope: VersionScope, table: &mut TextTable) {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SearchMatch {
-    /// Its name, as `catalog NAME` takes it.
+pub(crate) struct SearchMatch {
+    /// Its name, as `explain NAME` takes it.
     pub name: String,
     /// For example `directive`, `sentinel`, `option` or `command`.
     pub kind: &'static str,
@@ -125,7 +125,7 @@ pub struct SearchMatch {
     pub about: String,
 }
 
-pub fn search_results_table(found: &[SearchMatch], width: Option<usize>) -> String {
+pub(crate) fn search_results_table(found: &[SearchMatch], width: Option<usize>) -> String {
     let mut table = TextTable::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
     for SearchMatch { name, kind, engines, about } in found {
         table.row([name.as_str(), *kind, engines, about]);

@@ -10,7 +10,11 @@ use cachewright_servers::catalog::memcached::{
 use super::page::{Page, availability_text, inline_code};
 use super::{VersionScope, kinds};
 
-pub fn option_page(option: &'static MemcachedOption, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn option_page(
+    option: &'static MemcachedOption,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let code_list =
         |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let mut page = Page::new(option, scope);

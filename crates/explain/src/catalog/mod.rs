@@ -1,10 +1,11 @@
-//! Formats catalog entries as pages, tables and hover text. Searching is in `cachewright_servers::catalog::lookup`.
+//! Formats the entries of the catalog as pages, tables and hover text.
 
 mod acl;
 mod directive;
 mod hover;
 mod kinds;
 mod list;
+mod lookup;
 mod memcached;
 mod page;
 mod periods;
@@ -12,23 +13,25 @@ mod sentinel;
 
 use cachewright_servers::catalog::{Catalog, Engine, Version, VersionRange, supported_minors};
 
-pub use self::acl::{category_page, command_page, rule_page};
-pub use self::directive::directive_page;
+use self::acl::{category_page, command_page, rule_page};
+use self::directive::directive_page;
 pub(crate) use self::hover::{directive_hover, option_hover, sentinel_hover};
-pub use self::list::{SearchMatch, search_results_table, settings_table};
-pub use self::memcached::option_page;
-pub use self::sentinel::sentinel_page;
+use self::list::{SearchMatch, search_results_table, settings_table};
+pub use self::lookup::VersionFilter;
+pub(crate) use self::lookup::{describe, engine_with, list, search, similar_names, supported_versions};
+use self::memcached::option_page;
+use self::sentinel::sentinel_page;
 
 /// Which versions of an engine a page or table is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct VersionScope {
+pub(crate) struct VersionScope {
     pub engine: Engine,
     pub versions: VersionRange,
 }
 
 impl VersionScope {
     /// All supported versions of an engine; `None` if the catalog has no version of it.
-    pub fn all(catalog: impl Into<Catalog>) -> Option<Self> {
+    pub(crate) fn all(catalog: impl Into<Catalog>) -> Option<Self> {
         let catalog = catalog.into();
         let (engine, minors) = (catalog.engine(), supported_minors(catalog));
         let versions = VersionRange { first: minors.first()?.range.first, last: minors.last()?.range.last };
@@ -36,7 +39,7 @@ impl VersionScope {
     }
 
     /// `Redis 7.2`, `Redis 6.0 to 8.0`.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let VersionRange { first, last } = self.versions;
         let engine = self.engine.title();
         if (first.major, first.minor) == (last.major, last.minor) {

@@ -11,7 +11,7 @@ use cachewright_servers::catalog::sentinel::{
 use super::page::{Page, availability_text, inline_code};
 use super::{VersionScope, kinds};
 
-pub fn sentinel_page(
+pub(crate) fn sentinel_page(
     directive: &'static SentinelDirective,
     scope: VersionScope,
     width: Option<usize>,

@@ -1,9 +1,9 @@
 //! The JSON Schema of specs, for editors (`cachewright schema`). It is generated from the record declarations and the
 //! catalog, so no key or setting is listed here.
 
+mod layer;
 mod modules;
-mod schema;
 mod settings;
 mod value_hint;
 
-pub use self::schema::{is_schema, schema};
+pub use self::layer::{is_schema, schema};

@@ -5,7 +5,7 @@ use cachewright_model::spec::shape::{Record, Shape};
 use cachewright_servers::catalog::Engine;
 use serde_json::{Map, Value, json};
 
-use super::schema::{definition_ref, dialect_for_key};
+use super::layer::{definition_ref, dialect_for_key};
 use super::settings::Dialect;
 
 /// The condition that rejects unknown settings in a deployment, unless its build has modules.

@@ -11,7 +11,7 @@ use cachewright_servers::catalog::sentinel::{SentinelDirective, SentinelRepeat, 
 use cachewright_servers::catalog::{Catalog, Engine, SettingOwner, directives, memcached, sentinel};
 use serde_json::{Map, Value, json};
 
-use super::schema::{NO_SUCH_KEY, definition_ref, merge};
+use super::layer::{NO_SUCH_KEY, definition_ref, merge};
 use super::value_hint::ValueHint;
 use crate::catalog::{VersionScope, directive_hover, option_hover, sentinel_hover};
 

@@ -8,7 +8,7 @@ use cachewright_servers::catalog::{Directive, SpecialSyntax, ValueKind};
 use cachewright_servers::value::takes_list;
 use serde_json::{Value, json};
 
-use super::schema::{SCALAR_SETTING, SECRET_SETTING, definition_ref};
+use super::layer::{SCALAR_SETTING, SECRET_SETTING, definition_ref};
 
 /// The union over all versions. Constructors return `None` for entries that a spec cannot set.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

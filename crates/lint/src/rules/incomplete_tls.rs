@@ -244,4 +244,28 @@ mod tests {
         let table = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }\n";
         assert_eq!(check_with_sentinels(TABLE, table), ["incomplete-tls"]);
     }
+
+    fn check_with_two_hosts(deployment: &str) -> Vec<&'static str> {
+        rule_names(&format!(
+            "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\nhosts.b.address = \"127.0.0.2\"\n\
+         [redis.s]\nversion = \"7.2\"\n{deployment}\n"
+        ))
+    }
+
+    const REPLICATED: &str = "topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]";
+
+    #[test]
+    fn without_certificate_checks_only_replicas_need_a_ca() {
+        let table = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
+        let standalone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
+        assert_eq!(check_with_two_hosts(&format!("{standalone}\n{table}")), [""; 0]);
+        assert_eq!(check_with_two_hosts(&format!("{REPLICATED}\n{table}")), ["incomplete-tls"]);
+    }
+
+    #[test]
+    fn replication_over_tls_contradicts_a_build_without_it() {
+        let rules =
+            check_with_two_hosts(&format!("{REPLICATED}\nbuild.tls = false\nconfig.tls-replication = true"));
+        assert!(rules.contains(&"contradictory-settings"), "{rules:?}");
+    }
 }

@@ -164,6 +164,7 @@ fn impossible_size(keyspace: &Keyspace) -> Option<Diagnostic> {
 mod tests {
     use super::*;
     use crate::example::compile_example;
+    use crate::testing::{diagnose, keyspace_spec};
 
     #[test]
     fn features_of_the_client_must_fit_the_key_and_the_strategy() {
@@ -189,6 +190,33 @@ mod tests {
             ("local-cache = { entries = 1, staleness = '2m' }", "longer than its `ttl`"),
         ] {
             assert!(problem(options).contains(expected), "{options}: {}", problem(options));
+        }
+    }
+
+    #[test]
+    fn sizes_must_fit_the_type() {
+        let diagnostics = diagnose(&keyspace_spec("key = \"k\"\nttl = \"1h\"\nelements = 5\nnumeric = true"));
+        let errors = diagnostics.iter().filter(|diagnostic| diagnostic.rule.name == "invalid-keyspace");
+        assert_eq!(
+            errors.map(|error| &error.title).collect::<Vec<_>>(),
+            ["`k` is a string, which has no `elements`"]
+        );
+    }
+
+    #[test]
+    fn impossible_sizes_are_errors() {
+        for (lines, problem) in [
+            ("type = \"set\"\nelements = 0", "has no elements"),
+            ("key-size = 2", "has longer keys"),
+            ("value-size = \"1gb\"", "512 MB"),
+            ("value-size = 500\nnumeric = true", "19 digits"),
+            (
+                "type = \"list\"\nvalue-size = 100\nelements = 50\nelement-size = 100",
+                "smaller than its elements",
+            ),
+        ] {
+            let diagnostics = diagnose(&keyspace_spec(&format!("key = \"user:{{id}}\"\n{lines}")));
+            assert!(diagnostics.iter().any(|diagnostic| diagnostic.title.contains(problem)), "{lines}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Detects entries of `[lints]` that name an unknown rule, or one whose level cannot change.
 
+use cachewright_diagnostic::builtin::INVALID_LINT;
 use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, Spanned, closest_match,
 };
@@ -8,7 +9,7 @@ use cachewright_model::spec::{Lint, NameMap};
 
 use crate::rule;
 
-rule!(cachewright_diagnostic::builtin::INVALID_LINT);
+rule!(INVALID_LINT);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (owner, lints) in lint_tables(model) {

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
-use cachewright_model::sizing::{Sizing, estimate};
+use cachewright_model::sizing::{KeyspaceSizing, Sizing, estimate};
 use cachewright_servers::value::format_bytes;
 
 use crate::rule;
@@ -24,9 +24,7 @@ fn check_deployment(sizing: &Sizing<'_>) -> Option<Diagnostic> {
         sizing.deployment.value,
         format_bytes(limit)
     );
-    let spread = |size: &&cachewright_model::sizing::KeyspaceSizing<'_>| {
-        size.per_server().high - size.per_server().low
-    };
+    let spread = |size: &&KeyspaceSizing<'_>| size.per_server().high - size.per_server().low;
     let least_known = sizing.keyspaces.iter().max_by(|a, b| spread(a).total_cmp(&spread(b)));
     let help = match least_known.filter(|size| needed.low <= limit && !size.missing.is_empty()) {
         Some(size) => format!(
@@ -41,4 +39,21 @@ fn check_deployment(sizing: &Sizing<'_>) -> Option<Diagnostic> {
         format!("`{}`: {} × {} = {}", size.keyspace.name.value, size.keys, size.per_key, size.per_server())
     }));
     Some(diagnostic.note("`cachewright check --memory` shows the whole sum"))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::{diagnose, keyspace_spec};
+
+    #[test]
+    fn missing_elements_give_a_range_and_a_question() {
+        let sorted_sets = "key = \"k:{id:int}\"\ntype = \"zset\"\nentries = 4000\nvalue-size = 12000\n";
+        let [open, declared] = ["", "element-size = 16\nelements = 500"]
+            .map(|more| diagnose(&keyspace_spec(&format!("{sorted_sets}{more}"))));
+        assert!(open[0].help[0].text.starts_with("declare `elements` in `k`"), "{open:#?}");
+        assert!(
+            declared.iter().any(|diagnostic| diagnostic.help[0].text.starts_with("add memory")),
+            "{declared:#?}"
+        );
+    }
 }

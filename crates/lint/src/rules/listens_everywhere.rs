@@ -1,7 +1,7 @@
 //! Detects a `bind` with a wildcard address.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, SettingValue};
+use cachewright_model::{Model, Setting, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -10,7 +10,7 @@ rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, need
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let has_wildcard = |setting: &&cachewright_model::Setting| match &setting.value {
+        let has_wildcard = |setting: &&Setting| match &setting.value {
             SettingValue::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
                 let address = address.strip_prefix(b"-").unwrap_or(address);
                 [&b"*"[..], b"0.0.0.0", b"::", b"::*"].contains(&address)

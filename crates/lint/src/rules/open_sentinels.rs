@@ -1,7 +1,7 @@
 //! Detects sentinels that other hosts can reach and control without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner};
-use cachewright_model::{Model, Origin};
+use cachewright_model::{Model, Node, Origin, Setting};
 
 use crate::access::{Reachability, node_reachability};
 use crate::rule;
@@ -16,11 +16,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         {
             continue;
         }
-        let requires_auth = |node: &cachewright_model::Node| {
+        let requires_auth = |node: &Node| {
             // The `aclfile` generated for the spec's `observer` user does not count: the default user in it needs no
             // password.
-            let is_explicit =
-                |setting: &&cachewright_model::Setting| !matches!(setting.origin, Origin::Derived(..));
+            let is_explicit = |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..));
             sentinel_set
                 .settings(node)
                 .filter(is_explicit)

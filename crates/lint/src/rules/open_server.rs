@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::runtime::{NetworkMode, Platform, PortScope, Runtime};
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Deployment, Model, Node, Topology};
 
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
@@ -68,7 +68,7 @@ fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
         "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
     } else if deployment.spec.users.declares(DEFAULT_USER) {
         "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
-    } else if matches!(deployment.topology, cachewright_model::Topology::Standalone) {
+    } else if matches!(deployment.topology, Topology::Standalone) {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
     } else {
         "declare `users` and `replication`, or one password for everyone: `replication = { password = { env = \"…\" } }`"

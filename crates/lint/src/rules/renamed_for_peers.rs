@@ -1,4 +1,4 @@
-//! Detects a `rename-command` that hides a command from replicas, sentinels or bootstrap.sh.
+//! Detects a `rename-command` that hides a command from replicas, sentinels or the rendered scripts.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
 use cachewright_model::peers::{Link, LinkKind};
@@ -21,8 +21,8 @@ const AUTH_COMMAND: &str = "AUTH";
 /// Commands that a failover needs, as tested on real servers.
 const SENTINEL_COMMANDS: [&str; 8] =
     ["PING", "INFO", "PUBLISH", "SUBSCRIBE", "SLAVEOF", "CONFIG", "CLIENT", "EXEC"];
-/// Commands that bootstrap.sh needs; in a cluster, CLUSTER too.
-const BOOTSTRAP_COMMANDS: [&str; 2] = ["PING", "INFO"];
+/// Commands that a cluster's bootstrap.sh needs besides CLUSTER. start.sh also sends INFO to the other nodes of a set.
+const SCRIPT_COMMANDS: [&str; 2] = ["PING", "INFO"];
 const CLUSTER_COMMAND: &str = "CLUSTER";
 
 /// A command and its new name, which is empty if the command is disabled.
@@ -70,12 +70,12 @@ fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
 struct HiddenCommands {
     replicas: Option<Vec<CommandRename>>,
     sentinels: Option<Vec<CommandRename>>,
-    bootstrap_script: Option<Vec<CommandRename>>,
+    scripts: Option<Vec<CommandRename>>,
 }
 
 impl HiddenCommands {
     fn affects_any_peer(&self) -> bool {
-        self.replicas.is_some() || self.sentinels.is_some() || self.bootstrap_script.is_some()
+        self.replicas.is_some() || self.sentinels.is_some() || self.scripts.is_some()
     }
 }
 
@@ -91,7 +91,7 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
     };
     let cluster = matches!(deployment.topology, Topology::Cluster { .. });
     let needed_by_script = |(old, _): &CommandRename| {
-        BOOTSTRAP_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
+        SCRIPT_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
     };
     let monitor = match &deployment.topology {
         Topology::Sentinel { monitor, .. } => Some(monitor),
@@ -105,7 +105,7 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
     HiddenCommands {
         replicas: select(&needed_by_replicas),
         sentinels: select(&needed_by_sentinels),
-        bootstrap_script: select(&needed_by_script),
+        scripts: select(&needed_by_script),
     }
 }
 
@@ -133,7 +133,7 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         }
     };
     let subject = describe_nodes(nodes);
-    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.bootstrap_script) {
+    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.scripts) {
         (Some(replicas), sentinels, _) => {
             let title = format!("`{SETTING}` hides {} of {subject} from its replicas", commands(replicas));
             let also =
@@ -149,9 +149,14 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
             "the script cannot form the cluster, and clients cannot find out which node has which slots"
                 .to_owned(),
         ),
-        (None, None, Some(script)) => (
+        (None, None, Some(script)) if matches!(deployment.topology, Topology::Cluster { .. }) => (
             format!("`{SETTING}` hides {} of {subject} from bootstrap.sh", commands(script)),
             "the script cannot find out the role of any node, and stops".to_owned(),
+        ),
+        (None, None, Some(script)) => (
+            format!("`{SETTING}` hides {} of {subject} from start.sh", commands(script)),
+            "the script cannot find out whether the replicas have keys, and refuses to start a primary without data"
+                .to_owned(),
         ),
         (None, None, None) => return None,
     };
@@ -161,8 +166,8 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         .sentinels
         .iter()
         .flatten()
-        .find(|(old, new)| !new.is_empty() && !BOOTSTRAP_COMMANDS.contains(&old.as_str()));
-    // Only sentinels can learn a new name, so that is no fix if replicas or bootstrap.sh need the command too.
+        .find(|(old, new)| !new.is_empty() && !SCRIPT_COMMANDS.contains(&old.as_str()));
+    // Only sentinels can learn a new name, so that is no fix if replicas or our scripts need the command too.
     if hidden.replicas.is_none()
         && let Some((old, new)) = needed_by_sentinels
     {
@@ -274,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_of_the_bootstrap_script_must_keep_their_names() {
+    fn commands_of_the_scripts_must_keep_their_names() {
         let cluster = |renames: &str| {
             diagnose(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\

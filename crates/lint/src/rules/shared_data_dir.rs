@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Span, quoted_list};
 use cachewright_model::{Model, Node, NodeGroup, SettingValue};
+use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
 use crate::nodes::filesystem_id;
@@ -93,8 +94,7 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     let mut files = vec![name("dbfilename", "dump.rdb")];
     if servers.config_for(node).bool_equals("appendonly", true) {
         // Before 7.0, the append-only file is a single file in the data directory (aof.c).
-        let is_multi_part =
-            servers.target.versions.first >= cachewright_servers::catalog::Version::new(7, 0, 0);
+        let is_multi_part = servers.target.versions.first >= Version::new(7, 0, 0);
         let file = name("appendfilename", "appendonly.aof");
         let aof_dir = name("appenddirname", "appendonlydir");
         files.push(if is_multi_part { format!("{aof_dir}/{file}") } else { file });

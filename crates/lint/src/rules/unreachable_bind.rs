@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{HostId, Model, Node, NodeGroup, Origin, SettingValue};
+use cachewright_model::{HostId, Model, Node, NodeGroup, Origin, SettingValue, Topology};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
@@ -61,9 +61,8 @@ fn peer_host_ids(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
         }
     }
     // Standalone servers do not connect to each other.
-    let standalone = servers
-        .deployment
-        .is_some_and(|current| matches!(current.topology, cachewright_model::Topology::Standalone));
+    let standalone =
+        servers.deployment.is_some_and(|current| matches!(current.topology, Topology::Standalone));
     if standalone { Vec::new() } else { hosts }
 }
 

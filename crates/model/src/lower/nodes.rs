@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, quoted_list};
 
 use super::Lowering;
 use crate::spec::{DataDir, NameMap, NodeSpec, Port};
@@ -109,9 +109,9 @@ pub(super) fn report_undefined_nodes(
         let name = &entry.name;
         if !names.contains(&name.value.as_str()) {
             let title = format!("`{deployment}` has no node `{}`", name.value);
-            let help = match cachewright_diagnostic::closest_match(name, names.iter().copied()) {
+            let help = match closest_match(name, names.iter().copied()) {
                 Some(similar) => format!("did you mean `{similar}`?"),
-                None => format!("its nodes are {}", cachewright_diagnostic::quoted_list(names)),
+                None => format!("its nodes are {}", quoted_list(names)),
             };
             let diagnostic =
                 Diagnostic::new(builtin::UNDEFINED_NODE, name.span, title).help(help).owned_by(deployment);

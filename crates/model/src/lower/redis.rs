@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
 use cachewright_servers::catalog::{Engine, Target, VersionRange};
 use cachewright_servers::value::Value;
@@ -342,7 +342,7 @@ fn report_misplaced_keys(
         lowering.diagnostics.push(
             Diagnostic::new(builtin::MISPLACED_KEY, span, title)
                 .related(topology.span, "the topology is set here")
-                .help(format!("remove it: it is only for {}", cachewright_diagnostic::quoted_list(&words)))
+                .help(format!("remove it: it is only for {}", quoted_list(&words)))
                 .owned_by(name),
         );
     }

@@ -1,6 +1,6 @@
 //! Resolves a key of a `config` table to a directive, a Sentinel setting or a memcached option of the target version.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::memcached::MemcachedOption;
 use cachewright_servers::catalog::sentinel::{SentinelDirective, SentinelFacts};
@@ -202,9 +202,8 @@ pub(super) fn report_unknown(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
-    let hint = (!similar.is_empty()).then(|| {
-        format!("did you mean {}?", cachewright_diagnostic::quoted_list(similar).replace(" and ", " or "))
-    });
+    let hint = (!similar.is_empty())
+        .then(|| format!("did you mean {}?", quoted_list(similar).replace(" and ", " or ")));
     if context.target.is_newer_than_catalog() {
         let diagnostic = unverified_name("directive", name, context.target).owned_by(context.owner);
         diagnostics.push(match similar.first() {

@@ -1,7 +1,7 @@
 //! Parses the value of one `config` entry: checks its shape, secrets and placeholders, and how the target would read
 //! it.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin, closest_match};
 use cachewright_servers::catalog::{
     Directive, DirectiveFacts, RepeatBehavior, SpecialSyntax, ValueKind, ValueUnit, Version,
 };
@@ -241,10 +241,7 @@ impl<'a> RawSetting<'a> {
         };
         match reason {
             ValueError::NotInEnum { words } => {
-                diagnostic = match (
-                    since,
-                    cachewright_diagnostic::closest_match(&self.source_text(), words.iter().copied()),
-                ) {
+                diagnostic = match (since, closest_match(&self.source_text(), words.iter().copied())) {
                     (Some(since), _) => diagnostic
                         .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
                         .help(reason.to_string()),

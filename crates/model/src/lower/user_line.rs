@@ -3,8 +3,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
 use cachewright_servers::catalog::acl;
-use cachewright_servers::text::Word;
 use cachewright_servers::text::acl::{AclRule, read_words};
+use cachewright_servers::text::{ByteRange, Word};
 
 use super::config::ConfigContext;
 use crate::spec::literal_secret_error;
@@ -13,10 +13,7 @@ use crate::users::validate_rules;
 /// Validates the arguments of a `user` line, and returns the first error.
 pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>) -> Option<Diagnostic> {
     let (name, rules) = args.split_first()?;
-    let word = |rule: &Vec<u8>| Word {
-        value: rule.clone(),
-        span: cachewright_servers::text::ByteRange::new(0, rule.len()),
-    };
+    let word = |rule: &Vec<u8>| Word { value: rule.clone(), span: ByteRange::new(0, rule.len()) };
     let words: Vec<Word> = rules.iter().map(word).collect();
     let parsed = read_words(&words);
     let is_literal_password =

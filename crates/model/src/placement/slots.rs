@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use cachewright_diagnostic::Spanned;
+
 use super::{AssignedNode, PlacementProblem};
 use crate::{SlotRange, Slots};
 
@@ -185,7 +187,7 @@ pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementP
     slots
 }
 
-fn pin_with_most_slots(groups: &[Vec<AssignedNode>]) -> Option<cachewright_diagnostic::Spanned<String>> {
+fn pin_with_most_slots(groups: &[Vec<AssignedNode>]) -> Option<Spanned<String>> {
     let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|s| s.value.count()))

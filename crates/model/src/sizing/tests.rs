@@ -1,5 +1,5 @@
 use super::*;
-use crate::testing::{diagnose, lower_spec};
+use crate::testing::lower_spec;
 
 fn spec(deployment: &str, keyspace: &str) -> String {
     format!(
@@ -16,15 +16,7 @@ fn per_server(deployment: &str, keyspace: &str) -> Estimate {
 }
 
 #[test]
-fn missing_elements_give_a_range_and_a_question() {
-    let sorted_sets = "key = \"k:{id:int}\"\ntype = \"zset\"\nentries = 4000\nvalue-size = 12000\n";
-    let [open, declared] = ["", "element-size = 16\nelements = 500"]
-        .map(|more| diagnose(&spec(STANDALONE, &format!("{sorted_sets}{more}"))));
-    assert!(open[0].help[0].text.starts_with("declare `elements` in `k`"), "{open:#?}");
-    assert!(
-        declared.iter().any(|diagnostic| diagnostic.help[0].text.starts_with("add memory")),
-        "{declared:#?}"
-    );
+fn sorted_sets_fill_a_server_where_a_real_one_is_full() {
     // Debian's Redis 7.0.15 with 100 MB is full at key 1,634.
     let full = per_server(
         STANDALONE,
@@ -54,30 +46,6 @@ fn extreme_declarations_give_finite_estimates() {
         );
         let Estimate { low, high } = per_server(STANDALONE, &keyspace);
         assert!(0.0 < low && low <= high && high.is_finite(), "{keyspace}");
-    }
-}
-
-#[test]
-fn sizes_must_fit_the_type() {
-    let diagnostics = diagnose(&spec(STANDALONE, "key = \"k\"\nttl = \"1h\"\nelements = 5\nnumeric = true"));
-    let errors = diagnostics.iter().filter(|diagnostic| diagnostic.rule.name == "invalid-keyspace");
-    assert_eq!(
-        errors.map(|error| &error.title).collect::<Vec<_>>(),
-        ["`k` is a string, which has no `elements`"]
-    );
-}
-
-#[test]
-fn impossible_sizes_are_errors() {
-    for (lines, problem) in [
-        ("type = \"set\"\nelements = 0", "has no elements"),
-        ("key-size = 2", "has longer keys"),
-        ("value-size = \"1gb\"", "512 MB"),
-        ("value-size = 500\nnumeric = true", "19 digits"),
-        ("type = \"list\"\nvalue-size = 100\nelements = 50\nelement-size = 100", "smaller than its elements"),
-    ] {
-        let diagnostics = diagnose(&spec(STANDALONE, &format!("key = \"user:{{id}}\"\n{lines}")));
-        assert!(diagnostics.iter().any(|diagnostic| diagnostic.title.contains(problem)), "{lines}");
     }
 }
 

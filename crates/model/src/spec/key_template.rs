@@ -205,22 +205,22 @@ impl KeyTemplate {
         }
     }
 
-    fn push_parameter(&mut self, text: &str) -> Result<(), &'static str> {
+    fn push_parameter(&mut self, text: &str) -> Result<(), KeyTemplateError> {
         let (name, kind) = text.split_once(':').unwrap_or((text, "str"));
-        let kind = kind.parse().map_err(|_| "the type of a parameter is `int`, `str` or `uuid`")?;
+        let kind = kind.parse().map_err(|_| KeyTemplateError::UnknownParameterType)?;
         if !is_key_parameter(name) {
-            return Err("the name of a parameter has letters, digits and `_`, such as `{user_id}`");
+            return Err(KeyTemplateError::InvalidParameterName);
         }
         if self.parameters().any(|(other, _)| other == name) {
-            return Err("give each parameter its own name");
+            return Err(KeyTemplateError::DuplicateParameter);
         }
         match self.0.as_slice() {
             [KeyPart::Text(prefix)] if prefix.contains(char::is_alphanumeric) => {}
             [] | [_] => {
-                return Err("begin with a fixed prefix, such as `user:`: the rights of users depend on it");
+                return Err(KeyTemplateError::NoPrefix);
             }
             [.., KeyPart::Text(text)] if text.chars().any(|c| !CharClass::Word.accepts(c)) => {}
-            _ => return Err("put a `:` between two parameters, or different values make the same key"),
+            _ => return Err(KeyTemplateError::NoSeparator),
         }
         self.0.push(KeyPart::Parameter { name: name.to_owned(), kind });
         Ok(())
@@ -252,19 +252,39 @@ impl CharClass {
     }
 }
 
+/// Why a text is not a [`KeyTemplate`]. The message says how to fix it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum KeyTemplateError {
+    #[error("write 1 to 200 characters")]
+    Length,
+    #[error("use letters, digits, `_.-:/=@+,|`, and parameters such as `{{id}}`")]
+    InvalidCharacter,
+    #[error("close `{{{{` with `}}}}`")]
+    UnclosedHashTag,
+    #[error("close `{{` with `}}`")]
+    UnclosedParameter,
+    #[error("the type of a parameter is `int`, `str` or `uuid`")]
+    UnknownParameterType,
+    #[error("the name of a parameter has letters, digits and `_`, such as `{{user_id}}`")]
+    InvalidParameterName,
+    #[error("give each parameter its own name")]
+    DuplicateParameter,
+    #[error("begin with a fixed prefix, such as `user:`: the rights of users depend on it")]
+    NoPrefix,
+    #[error("put a `:` between two parameters, or different values make the same key")]
+    NoSeparator,
+}
+
 impl FromStr for KeyTemplate {
-    type Err = &'static str;
+    type Err = KeyTemplateError;
 
     fn from_str(mut rest: &str) -> Result<Self, Self::Err> {
-        fn fixed(text: &str) -> Result<&str, &'static str> {
+        fn fixed(text: &str) -> Result<&str, KeyTemplateError> {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c) || SEPARATORS.contains(c);
-            text.chars()
-                .all(is_plain)
-                .then_some(text)
-                .ok_or("use letters, digits, `_.-:/=@+,|`, and parameters such as `{id}`")
+            text.chars().all(is_plain).then_some(text).ok_or(KeyTemplateError::InvalidCharacter)
         }
         if rest.is_empty() || rest.len() > MAX_LENGTH {
-            return Err("write 1 to 200 characters");
+            return Err(KeyTemplateError::Length);
         }
         let mut key = KeyTemplate(Vec::new());
         while let Some((text, opened)) = rest.split_once('{') {
@@ -272,12 +292,12 @@ impl FromStr for KeyTemplate {
             let inner;
             if let Some(opened) = opened.strip_prefix('{') {
                 // `{{id}}` is a parameter that is also the hash tag, so one pair of braces stays in the key.
-                (inner, rest) = opened.split_once("}}").ok_or("close `{{` with `}}`")?;
+                (inner, rest) = opened.split_once("}}").ok_or(KeyTemplateError::UnclosedHashTag)?;
                 key.push_text("{");
                 key.push_parameter(inner)?;
                 key.push_text("}");
             } else {
-                (inner, rest) = opened.split_once('}').ok_or("close `{` with `}`")?;
+                (inner, rest) = opened.split_once('}').ok_or(KeyTemplateError::UnclosedParameter)?;
                 // `{'tag'}` is a fixed hash tag.
                 match inner.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')) {
                     Some(tag) if !tag.is_empty() => key.push_text(&format!("{{{}}}", fixed(tag)?)),
@@ -303,12 +323,12 @@ impl Decode for KeyTemplate {
         let RawValue::Text(text) = &node.value else {
             return report_wrong_type(node, Self::EXPECTED, decoder);
         };
-        match text.parse() {
+        match text.parse::<Self>() {
             Ok(key) => Some(key),
-            Err(help) => report_invalid(
+            Err(error) => report_invalid(
                 node.span,
                 format!("`{}` is not a valid key", text.escape_debug()),
-                help,
+                &error.to_string(),
                 decoder,
             ),
         }

@@ -2,6 +2,7 @@
 //! [`FileReader`].
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use cachewright_diagnostic::{
@@ -37,12 +38,13 @@ const MAX_DEPTH: usize = 50;
 /// Reads files for the spec.
 pub trait FileReader {
     /// The text at a path, or why there is none (`No such file or directory`).
-    fn read(&self, path: &Path) -> Result<String, String>;
+    fn read(&self, path: &Path) -> io::Result<String>;
 
     /// The files below a directory as relative paths with `/` separators, in any order, or why they cannot be listed.
     /// Only template directories are listed, so readers without directories can keep this default.
-    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
-        Err(format!("there are no folders here, and {} would be one", dir.display()))
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
+        let message = format!("there are no folders here, and {} would be one", dir.display());
+        Err(io::Error::new(io::ErrorKind::Unsupported, message))
     }
 
     /// Help text for a path that the spec is not allowed to read; `None` if the read failed for another reason.
@@ -51,14 +53,31 @@ pub trait FileReader {
     }
 }
 
+/// Why a file did not become part of a spec.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoadError {
+    #[error("a spec has at most {MAX_FILES} layers and templates")]
+    TooManyFiles,
+    #[error("the files of a spec have at most {} MiB together", MAX_BYTES >> 20)]
+    TooLarge,
+    #[error("at most {MAX_DEPTH} layers extend each other in a row")]
+    TooDeep,
+    #[error(transparent)]
+    Read(#[from] io::Error),
+}
+
 /// Reads a file into `sources`, enforcing [`MAX_FILES`] and [`MAX_BYTES`].
-pub(super) fn read(path: &Path, reader: &dyn FileReader, sources: &mut Sources) -> Result<SourceId, String> {
+pub(super) fn read(
+    path: &Path,
+    reader: &dyn FileReader,
+    sources: &mut Sources,
+) -> Result<SourceId, LoadError> {
     if sources.iter().len() == MAX_FILES {
-        return Err(format!("a spec has at most {MAX_FILES} layers and templates"));
+        return Err(LoadError::TooManyFiles);
     }
     let text = reader.read(path)?;
     if sources.iter().map(|source| source.text.len()).sum::<usize>() + text.len() > MAX_BYTES {
-        return Err(format!("the files of a spec have at most {} MiB together", MAX_BYTES >> 20));
+        return Err(LoadError::TooLarge);
     }
     Ok(sources.add(path.to_string_lossy(), text))
 }
@@ -203,7 +222,7 @@ impl Loader<'_> {
         let text = if self.stack.len() < MAX_DEPTH {
             read(&path, self.reader, &mut self.layers.sources)
         } else {
-            Err(format!("at most {MAX_DEPTH} layers extend each other in a row"))
+            Err(LoadError::TooDeep)
         };
         match text {
             Err(reason) => {
@@ -351,8 +370,8 @@ mod tests {
         struct Endless;
 
         impl FileReader for Endless {
-            fn read(&self, path: &Path) -> Result<String, String> {
-                let number: usize = path.to_string_lossy().parse().map_err(|_| "no number")?;
+            fn read(&self, path: &Path) -> io::Result<String> {
+                let number: usize = path.to_string_lossy().parse().map_err(io::Error::other)?;
                 let others: Vec<String> = (1..2000).map(|other| format!("\"{}\"", 10_000 * other)).collect();
                 let others = if number == 0 { others.join(", ") } else { String::new() };
                 Ok(format!("extends = [\"{}\", {others}]", number + 1))

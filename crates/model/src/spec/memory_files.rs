@@ -1,6 +1,7 @@
 //! A file system in memory, for the examples on rule pages and for tests.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::FileReader;
@@ -15,13 +16,17 @@ impl MemoryFiles {
 }
 
 impl FileReader for MemoryFiles {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        self.0.get(path).cloned().ok_or_else(|| "no such file".to_owned())
+    fn read(&self, path: &Path) -> io::Result<String> {
+        self.0.get(path).cloned().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such file"))
     }
 
-    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         let below = self.0.keys().filter_map(|path| path.strip_prefix(dir).ok());
         let names: Vec<String> = below.map(|path| path.to_string_lossy().into_owned()).collect();
-        if names.is_empty() { Err("no such folder".to_owned()) } else { Ok(names) }
+        if names.is_empty() {
+            Err(io::Error::new(io::ErrorKind::NotFound, "no such folder"))
+        } else {
+            Ok(names)
+        }
     }
 }

@@ -27,7 +27,7 @@ pub(crate) use self::decode::{Decode, Decoder};
 pub(crate) use self::facts::read_facts;
 pub(crate) use self::host_paths::{DataDir, HostPath};
 pub(crate) use self::key_template::ParameterType;
-pub use self::key_template::{KeyPart, KeyTemplate};
+pub use self::key_template::{KeyPart, KeyTemplate, KeyTemplateError};
 pub use self::load::{EXTENDS, FileReader, Layers, load, normalize};
 pub use self::memory_files::MemoryFiles;
 pub use self::merge::UNSET;

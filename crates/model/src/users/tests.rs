@@ -1,5 +1,6 @@
-use cachewright_diagnostic::builtin;
+use cachewright_diagnostic::{Rule, builtin};
 use cachewright_servers::catalog::{Build, Engine, Modules};
+use cachewright_servers::text::SyntaxErrorKind;
 use cachewright_servers::text::acl::read_rules;
 
 use super::*;
@@ -8,11 +9,7 @@ use crate::testing::decode_spec;
 const BUILD: Build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
 
 /// The users of a deployment as lines without passwords, and the diagnostics with the text that they point at.
-fn lower(
-    engine: &str,
-    version: &str,
-    rest: &str,
-) -> (Vec<String>, Vec<(&'static cachewright_diagnostic::Rule, String, Diagnostic)>) {
+fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(&'static Rule, String, Diagnostic)>) {
     let text = format!(
         "format = 1\nname = \"x\"\n[{engine}.d]\nversion = \"{version}\"\ntopology = \"standalone\"\n{rest}\n"
     );
@@ -95,13 +92,7 @@ fn rejected_rules_are_reported_at_the_exact_word() {
                 "+config|gte".into(),
                 "Redis 7.2 refuses a rule of `app`: no such subcommand: `config|gte`".into()
             ),
-            (
-                "@read".into(),
-                format!(
-                    "a rule of `app` cannot be read: {}",
-                    cachewright_servers::text::SyntaxErrorKind::AclUnknownRule
-                )
-            ),
+            ("@read".into(), format!("a rule of `app` cannot be read: {}", SyntaxErrorKind::AclUnknownRule)),
             (
                 "~b".into(),
                 "Redis 7.2 refuses a rule of `app`: a key pattern after all keys were allowed".into()

@@ -7,7 +7,8 @@ use cachewright_model::{
     Deployment, Host, HostId, Memcached, Model, Monitor, Node, NodeId, SentinelSet, Setting, SettingValue,
     Topology,
 };
-use cachewright_servers::catalog::Engine;
+use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::value::Value;
 
 use super::super::sentinel_conf;
 use super::super::server_conf::is_server_managed;
@@ -175,8 +176,8 @@ fn fill_settings<'s>(
     node.data_dir = node.settings.get("dir").cloned();
 }
 
-fn fill_setting(node: &mut NodeData, setting: &Setting, version: cachewright_servers::catalog::Version) {
-    let printed = |value: &cachewright_servers::value::Value| match setting.directive {
+fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
+    let printed = |value: &Value| match setting.directive {
         Some(directive) => value.to_config_get(directive, version),
         None => value.to_string().into_bytes(),
     };

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::{KeyPart, KeyTemplate, SecretRef};
-use cachewright_model::{AnyNode, Application, Grant, Model, Setting, Topology, identifier};
+use cachewright_model::{AnyNode, Application, Grant, Keyspace, Model, Setting, Tag, Topology, identifier};
 
 use super::{FORMAT_VERSION, record};
 use crate::bytes::sha256_hex;
@@ -239,15 +239,14 @@ fn keyspace(Grant { keyspace, can_write: writes, .. }: &Grant<'_>) -> KeyspaceDa
 }
 
 /// A fingerprint of what a reader must agree on with the writer, and cannot tell from the versions.
-fn layout(keyspace: &cachewright_model::Keyspace) -> String {
+fn layout(keyspace: &Keyspace) -> String {
     let mut parts: Vec<String> = keyspace.value_tags().map(|tag| tag.key.to_string()).collect();
     parts.push(keyspace.encoding().name().to_owned());
     sha256_hex(parts.join(" ").as_bytes())[..4].to_owned()
 }
 
-fn tag(model: &Model, tag: &cachewright_model::Tag, grants: &[Grant<'_>]) -> TagData {
-    let has_tag =
-        |keyspace: &&cachewright_model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
+fn tag(model: &Model, tag: &Tag, grants: &[Grant<'_>]) -> TagData {
+    let has_tag = |keyspace: &&Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
     let written =
         || grants.iter().filter(|grant| grant.can_write).map(|grant| grant.keyspace).filter(has_tag);
     let ttls = model.keyspaces.iter().filter(has_tag).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
@@ -258,7 +257,7 @@ fn tag(model: &Model, tag: &cachewright_model::Tag, grants: &[Grant<'_>]) -> Tag
         ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
         family: tag.family_key.clone(),
         writes: written().next().is_some(),
-        waits: written().any(cachewright_model::Keyspace::waits_for_replica),
+        waits: written().any(Keyspace::waits_for_replica),
     }
 }
 

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, closest_match};
-use cachewright_model::spec::TemplateDir;
 use cachewright_model::spec::secrets::mentions_secret;
-use cachewright_model::{CustomTemplates, Model};
+use cachewright_model::spec::{ArtifactScope, TemplateDir};
+use cachewright_model::{CustomArtifact, CustomTemplates, Model};
 use minijinja::{Environment, ErrorKind, Value, context};
 
 use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
@@ -181,10 +181,10 @@ fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
 
     let all = engines_and_names(model);
     let unused = model.templates.artifacts.iter().filter(|artifact| {
-        artifact.scope != cachewright_model::spec::ArtifactScope::Architecture
+        artifact.scope != ArtifactScope::Architecture
             && !all.iter().any(|(kind, name)| artifact.applies_to(*kind, name))
     });
-    let diagnostic = |artifact: &cachewright_model::CustomArtifact| {
+    let diagnostic = |artifact: &CustomArtifact| {
         let title = format!("`{}` matches no deployment", artifact.name.value);
         Diagnostic::new(builtin::UNUSED_ARTIFACT, artifact.name.span, title)
             .help("correct its `engines` or `deployments`, or remove the artifact")

@@ -3,7 +3,7 @@
 use std::error::Error as _;
 use std::ops::Range;
 
-use cachewright_diagnostic::{Diagnostic, Sources, Span, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Sources, Span, builtin, closest_match, quoted_list};
 use cachewright_model::spec::{TemplateDir, TemplateFile, secrets};
 use minijinja::{Error, ErrorKind, Value};
 
@@ -133,8 +133,7 @@ fn undefined_variable_diagnostic(
     let names: Vec<&str> = known.iter().map(String::as_str).collect();
     let diagnostic = match closest_match(word, names.iter().copied()) {
         Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
-        None => diagnostic
-            .help(format!("the available names are {}", cachewright_diagnostic::quoted_list(&names))),
+        None => diagnostic.help(format!("the available names are {}", quoted_list(&names))),
     };
     if detail.is_empty() || detail.contains(expression) {
         diagnostic

@@ -20,9 +20,7 @@ pub use self::filters::FILTERS;
 const BUILT_IN: &[(&str, &str)] = &[
     ("redis.conf.j2", include_str!("../../../../templates/redis.conf.j2")),
     ("sentinel.conf.j2", include_str!("../../../../templates/sentinel.conf.j2")),
-    ("bootstrap-ask.sh.j2", include_str!("../../../../templates/bootstrap-ask.sh.j2")),
     ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
-    ("bootstrap-replicas.sh.j2", include_str!("../../../../templates/bootstrap-replicas.sh.j2")),
     ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
     ("server.service.j2", include_str!("../../../../templates/server.service.j2")),
     ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),

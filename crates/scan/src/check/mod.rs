@@ -20,6 +20,7 @@ use super::discover::{UnreadFile, discover};
 use super::existing::check_stack;
 use crate::files::{ConfinedReader, Excludes};
 use crate::format::mentions_server;
+use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};
 
 /// Not `local`, which is also in /usr/local/etc.
@@ -43,7 +44,7 @@ pub struct CheckRun {
     /// Named files that configure no server.
     pub skipped: Vec<PathBuf>,
     /// Why named files could not be read.
-    pub errors: Vec<String>,
+    pub errors: Vec<InputError>,
 }
 
 /// Checks files and directories. Call [`CheckRun::filter_findings`] before reporting the result.
@@ -159,7 +160,7 @@ impl CheckRun {
         let is_allowed = |diagnostic: &Diagnostic| options.allowed_rules.contains(&diagnostic.rule);
         for spec in &mut self.specs.compiled {
             silence::report_unknown_rules(spec);
-            silence::silence(spec, |diagnostic, _| diagnostic.rule.is_lint() && is_allowed(diagnostic));
+            silence::allow_lints(spec, options.allowed_rules);
         }
         let (mut reported, mut silenced) = (BTreeSet::new(), BTreeSet::new());
         for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {

@@ -19,6 +19,7 @@ pub(crate) use self::unread::UnreadFile;
 use self::unread::UnreadReason;
 use crate::files::{ConfinedReader, Excludes, FileError};
 use crate::format::{extension, file_name};
+use crate::input::InputError;
 use crate::kind::has_server_name;
 use crate::{InputFormat, Stack, UnsupportedFormat, normalize};
 
@@ -32,7 +33,7 @@ pub(crate) struct Discovery {
     /// Named files that configure no server.
     pub skipped: Vec<PathBuf>,
     /// Why named files could not be read.
-    pub errors: Vec<String>,
+    pub errors: Vec<InputError>,
 }
 
 /// A file that a reader understands.
@@ -67,7 +68,7 @@ pub(crate) fn discover(reader: &ConfinedReader, paths: &[PathBuf], excludes: &Ex
     for dir in dirs {
         match found.add_dir(reader, dir, excludes) {
             Ok(more) => inputs.extend(more),
-            Err(error) => found.errors.push(read_error(dir, &error)),
+            Err(error) => found.errors.push(InputError::Read { path: dir.to_owned(), error }),
         }
     }
     let mut seen = BTreeSet::new();
@@ -85,7 +86,7 @@ impl Discovery {
             // Compiling it either succeeds or reports the error as a diagnostic.
             Err(_) if has_spec_extension => String::new(),
             Err(error) => {
-                self.errors.push(read_error(path, &error));
+                self.errors.push(InputError::Read { path: path.to_owned(), error });
                 return None;
             }
         };
@@ -93,15 +94,15 @@ impl Discovery {
             return Some(InputText { is_named: true, ..InputText::new(path, &text, format, reader) });
         }
         if let Some(format) = UnsupportedFormat::detect(path, &text) {
-            self.errors.push(format!("{}: cannot read {format}; {}", path.display(), format.help(path)));
+            self.errors.push(InputError::UnsupportedFormat { path: path.to_owned(), format });
         } else if !has_spec_extension && !path.is_file() && code_lines(&text).next().is_none() {
-            self.errors.push(format!("{} is empty: did the command before it fail?", path.display()));
+            self.errors.push(InputError::EmptyPipe(path.to_owned()));
         } else if has_spec_extension || is_spec_without_extension(path, &text) {
             self.named_specs.push(path.to_owned());
         } else if !path.is_file()
             || matches!(extension(path), "conf" | "acl") && has_server_name(file_name(path).as_ref())
         {
-            self.errors.push(format!("cannot read {}: its format is not recognized", path.display()));
+            self.errors.push(InputError::UnknownFormat(path.to_owned()));
         } else {
             self.skipped.push(path.to_owned());
         }
@@ -178,8 +179,4 @@ fn is_spec_without_extension(path: &Path, text: &str) -> bool {
 
 fn parent(path: &Path) -> &Path {
     path.parent().unwrap_or(path)
-}
-
-fn read_error(path: &Path, error: &FileError) -> String {
-    format!("cannot read {}: {error}", path.display())
 }

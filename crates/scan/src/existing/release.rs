@@ -9,6 +9,7 @@ use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
 
 use super::server::{ServerCheck, ServerResult};
+use crate::import::ImportError;
 use crate::{ConfigKind, ExistingServer};
 
 #[derive(Clone, Copy)]
@@ -54,13 +55,16 @@ pub(crate) fn target_for_import(
     server: &ExistingServer,
     requested: Option<Release>,
     today: Date,
-) -> Result<Target, String> {
+) -> Result<Target, ImportError> {
     let check = ServerCheck::new(sources, server, today);
     let release = stated_release(server, requested).unwrap_or_else(|| {
         let best = check.run_best(&Candidates::new(server).all(), Certainty::Assumed).choice.release;
         minor(best).map_or(best, |minor| Release { versions: minor.range, ..best })
     });
-    unsupported_error(release, server).map_or_else(|| Ok(check.target(release)), |error| Err(error.title))
+    if unsupported_error(release, server).is_some() {
+        return Err(ImportError::UnsupportedRelease { path: server.path().to_owned(), release });
+    }
+    Ok(check.target(release))
 }
 
 fn minor(release: Release) -> Option<&'static MinorVersion> {

@@ -1,4 +1,4 @@
-use cachewright_diagnostic::Rule;
+use cachewright_diagnostic::{Diagnostic, Rule};
 use cachewright_lint::example::Example;
 
 use crate::example::check_example;
@@ -6,7 +6,7 @@ use crate::example::check_example;
 /// Each finding as `RULE FILE:LINE`, separated by commas.
 fn findings(files: &[(&str, &str)]) -> String {
     let checked = check_example(files);
-    let describe = |diagnostic: &cachewright_diagnostic::Diagnostic| {
+    let describe = |diagnostic: &Diagnostic| {
         let position = checked.sources.locate(diagnostic.span().unwrap());
         format!("{} {}:{}", diagnostic.rule.name, position.file, position.start.line)
     };

@@ -18,13 +18,14 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
-pub use self::secrets::{LocalSecrets, write_secrets};
+pub use self::secrets::{LocalSecrets, SecretsFileError, write_secrets};
 pub use self::walk::Excludes;
 pub(crate) use self::write::rewrite_files;
-pub use self::write::{check_can_create, check_can_overwrite, write_atomic};
+pub use self::write::{WriteError, check_can_create, check_can_overwrite, write_atomic};
 
 /// Several times the size of a spec with 10,000 nodes.
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -49,14 +50,30 @@ pub enum FileError {
     UnsafeGitignore,
     #[error("it is larger than {} MiB", MAX_FILE_BYTES >> 20)]
     TooLarge,
-    #[error("it is not UTF-8 text (byte {})", .0.utf8_error().valid_up_to())]
-    NotUtf8(#[from] std::string::FromUtf8Error),
+    #[error("it is not UTF-8 text (byte {})", .0.valid_up_to())]
+    NotUtf8(std::str::Utf8Error),
     #[error("it does not look like {0}, and other files may contain secrets")]
     UnexpectedContent(&'static str),
+    #[error(
+        "other users can read or write it. Run `chmod 0600` on it, and if someone may have read it, \
+         change the secrets"
+    )]
+    NotPrivate,
+    #[error("it contains a NUL byte, which is not allowed in passwords")]
+    NulByte,
+    #[error("{variable} ends with a carriage return; save the file with Unix line endings")]
+    CarriageReturn { variable: String },
     #[error("{0}")]
     Git(String),
     #[error("{}", cachewright_diagnostic::io_error_message(.0))]
     Io(#[from] io::Error),
+}
+
+impl From<std::string::FromUtf8Error> for FileError {
+    fn from(error: std::string::FromUtf8Error) -> Self {
+        // The original error holds the whole file, and its `Debug` would print it.
+        FileError::NotUtf8(error.utf8_error())
+    }
 }
 
 impl FileError {
@@ -68,13 +85,22 @@ impl FileError {
 /// Reads a file or pipe that an option names, such as `--baseline`.
 pub fn read_cli_file(path: &Path) -> Result<Vec<u8>, FileError> {
     reject_checkout_symlinks(path)?;
-    read_limited(File::open(path)?)
+    logged_read(path, || read_limited(File::open(path)?))
 }
 
 /// Reads a regular file anywhere on this machine: a secret or certificate that a spec refers to. Only commands that
 /// require a trusted spec may pass a path from the spec.
 pub fn read_unconfined(path: &Path) -> Result<Vec<u8>, FileError> {
-    read_regular(File::options().read(true).custom_flags(O_NONBLOCK).open(path)?)
+    logged_read(path, || read_regular(File::options().read(true).custom_flags(O_NONBLOCK).open(path)?))
+}
+
+/// Logs a read with its duration. It leaves out the size, which may be the length of a password, and failed reads,
+/// whose path may be made from a value in an env file.
+fn logged_read(path: &Path, read: impl FnOnce() -> Result<Vec<u8>, FileError>) -> Result<Vec<u8>, FileError> {
+    let start = Instant::now();
+    let bytes = read()?;
+    tracing::debug!(elapsed = ?start.elapsed(), "read {}", path.display());
+    Ok(bytes)
 }
 
 fn read_regular(file: File) -> Result<Vec<u8>, FileError> {

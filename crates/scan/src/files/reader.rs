@@ -14,7 +14,8 @@ use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
 use super::content::{expect_manifest, expect_script, expect_server_config, expect_spec_file};
 use super::revision::{GitTree, split_revision};
 use super::{
-    FileError, MAX_FILE_BYTES, O_NONBLOCK, paths, read_limited, read_regular, reject_checkout_symlinks,
+    FileError, MAX_FILE_BYTES, O_NONBLOCK, logged_read, paths, read_limited, read_regular,
+    reject_checkout_symlinks,
 };
 use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
 
@@ -158,12 +159,14 @@ impl ConfinedReader {
             return Ok(text.clone().into_bytes());
         }
         if let Some(tree) = self.revision_containing(real_path) {
-            return tree.read(real_path);
+            return logged_read(real_path, || tree.read(real_path));
         }
-        let (root, relative) = self.open_root(real_path)?;
-        read_regular(
-            root.open_with(relative, OpenOptions::new().read(true).custom_flags(O_NONBLOCK))?.into_std(),
-        )
+        logged_read(real_path, || {
+            let (root, relative) = self.open_root(real_path)?;
+            read_regular(
+                root.open_with(relative, OpenOptions::new().read(true).custom_flags(O_NONBLOCK))?.into_std(),
+            )
+        })
     }
 
     /// The relative paths of the files below a directory. Symlinks are listed but not followed.
@@ -231,8 +234,8 @@ impl ConfinedReader {
         }
         let bytes = match self.piped_input.get() {
             Some(bytes) => return Ok(bytes.clone()),
-            None if is_stdin(input) => read_limited(io::stdin().lock())?,
-            None => read_limited(File::open(input)?)?,
+            None if is_stdin(input) => logged_read(input, || read_limited(io::stdin().lock()))?,
+            None => logged_read(input, || read_limited(File::open(input)?))?,
         };
         Ok(self.piped_input.get_or_init(|| bytes).clone())
     }
@@ -262,13 +265,13 @@ impl ConfinedReader {
 }
 
 impl FileReader for ConfinedReader {
-    fn read(&self, path: &Path) -> Result<String, String> {
+    fn read(&self, path: &Path) -> io::Result<String> {
         let text = self.read_text(path, |real_path, text| expect_spec_file(path, real_path, text));
-        text.map_err(|error| error.to_string())
+        text.map_err(io::Error::other)
     }
 
-    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
-        self.list_files(dir).map_err(|error| error.to_string())
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
+        self.list_files(dir).map_err(io::Error::other)
     }
 
     fn access_help(&self, path: &Path) -> Option<String> {

@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Instant;
 
 use super::paths::repository_root;
 use super::{FileError, MAX_FILE_BYTES};
@@ -79,7 +80,9 @@ fn not_in_revision() -> FileError {
 /// Runs git at the top of the working tree. A commit can disguise any subdirectory as a bare repository, with its own
 /// branches and configuration.
 fn git(root: &Path, args: &[&str]) -> Result<Vec<u8>, FileError> {
+    let start = Instant::now();
     let output = Command::new("git").args(args).current_dir(root).output();
+    tracing::debug!(elapsed = ?start.elapsed(), "git {}", args.join(" "));
     let output = output.map_err(|error| FileError::Git(format!("cannot run git: {error}")))?;
     if output.status.success() {
         return Ok(output.stdout);

@@ -9,10 +9,18 @@ use std::path::{Path, PathBuf};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Secret, SecretSource};
 
-use super::{read_cli_file, read_unconfined, write_atomic};
+use super::{FileError, WriteError, read_cli_file, read_unconfined, write_atomic};
 
 const SECRETS_FILE_VARIABLE: &str = "CACHEWRIGHT_SECRETS";
 const GROUP_AND_OTHER_READ_WRITE: u32 = 0o066;
+
+/// Why the secrets file cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {path}, which {SECRETS_FILE_VARIABLE} names: {error}")]
+pub struct SecretsFileError {
+    pub path: PathBuf,
+    pub error: FileError,
+}
 
 /// The secrets on this machine.
 #[derive(Default)]
@@ -25,13 +33,11 @@ pub struct LocalSecrets {
 
 impl LocalSecrets {
     /// Reads the secrets file, if there is one.
-    pub fn read() -> Result<Self, String> {
+    pub fn read() -> Result<Self, SecretsFileError> {
         let Some(path) = std::env::var_os(SECRETS_FILE_VARIABLE).filter(|path| !path.is_empty()) else {
             return Ok(Self::default());
         };
-        Self::from_file(Path::new(&path)).map_err(|error| {
-            format!("cannot use {}, which {SECRETS_FILE_VARIABLE} names: {error}", path.display())
-        })
+        Self::from_file(Path::new(&path)).map_err(|error| SecretsFileError { path: path.into(), error })
     }
 
     pub fn in_dir(dir: PathBuf) -> Self {
@@ -39,18 +45,16 @@ impl LocalSecrets {
     }
 
     /// Parses `NAME=value` lines. Values are never quoted, and the last line for a name wins.
-    fn from_file(path: &Path) -> Result<Self, String> {
+    fn from_file(path: &Path) -> Result<Self, FileError> {
         if path
             .metadata()
             .is_ok_and(|metadata| metadata.permissions().mode() & GROUP_AND_OTHER_READ_WRITE != 0)
         {
-            let message = "other users can read or write it. Run `chmod 0600` on it, and if someone may have read it, \
-                           change the secrets";
-            return Err(message.to_owned());
+            return Err(FileError::NotPrivate);
         }
-        let bytes = read_cli_file(path).map_err(|error| error.to_string())?;
+        let bytes = read_cli_file(path)?;
         if bytes.contains(&0) {
-            return Err("it contains a NUL byte, which is not allowed in passwords".to_owned());
+            return Err(FileError::NulByte);
         }
         let assignments = bytes.split(|byte| *byte == b'\n').filter_map(|line| {
             let equals = line.iter().position(|byte| *byte == b'=')?;
@@ -58,18 +62,17 @@ impl LocalSecrets {
         });
         let variables: BTreeMap<_, _> = assignments.collect();
         if let Some((name, _)) = variables.iter().find(|(_, value)| value.ends_with(b"\r")) {
-            let name = String::from_utf8_lossy(name);
-            return Err(format!("{name} ends with a carriage return; save the file with Unix line endings"));
+            return Err(FileError::CarriageReturn { variable: String::from_utf8_lossy(name).into_owned() });
         }
         Ok(LocalSecrets { variables, dir: None })
     }
 }
 
 /// Writes a secrets file that only its owner can read.
-pub fn write_secrets(path: &Path, variables: &[(&str, &[u8])]) -> Result<(), String> {
+pub fn write_secrets(path: &Path, variables: &[(&str, &[u8])]) -> Result<(), WriteError> {
     let line = |(name, value): &(&str, &[u8])| match str::from_utf8(value) {
         Ok(value) if !value.contains(['\n', '\r']) => Ok(format!("{name}={value}\n")),
-        _ => Err(format!("the password for {name} has a line break or is not UTF-8 text")),
+        _ => Err(WriteError::InvalidPassword { variable: (*name).to_owned() }),
     };
     write_atomic(path, variables.iter().map(line).collect::<Result<String, _>>()?.as_bytes(), 0o600)
 }

@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
+use std::time::Instant;
 
 use ignore::overrides::{Override, OverrideBuilder};
 use ignore::{DirEntry, WalkBuilder, WalkState};
@@ -116,9 +117,13 @@ fn visit<T>(
 }
 
 fn read_start(path: &Path, buffer: &mut Vec<u8>) -> io::Result<()> {
+    let start = Instant::now();
     buffer.clear();
     let file = File::options().read(true).custom_flags(O_NONBLOCK | O_NOFOLLOW).open(path)?;
-    file.take(MAX_FILE_BYTES).read_to_end(buffer).map(drop)
+    file.take(MAX_FILE_BYTES).read_to_end(buffer)?;
+    // A large repository has thousands. Those that matter are read again, and logged then.
+    tracing::trace!(elapsed = ?start.elapsed(), "search {}", path.display());
+    Ok(())
 }
 
 /// The `ignore` crate would follow a `.gitignore` that links to `/dev/zero`, and never stop reading.

@@ -3,14 +3,36 @@
 use std::fs::{self, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
 use super::{ConfinedReader, FileError, read_unconfined, reject_checkout_symlinks};
 
+/// Why a file was not created, replaced or edited.
+#[derive(Debug, thiserror::Error)]
+pub enum WriteError {
+    #[error("cannot write {path}: {error}")]
+    File { path: PathBuf, error: FileError },
+    #[error("{0} already exists: choose another path")]
+    Exists(PathBuf),
+    #[error("{0} already exists and was not written by cachewright: choose another path")]
+    NotGenerated(PathBuf),
+    /// `written` names the files of the same edit that were already replaced.
+    #[error("cannot write {path}: {error}; {} was written", list_or_nothing(.written))]
+    Edit { path: PathBuf, error: FileError, written: Vec<String> },
+    #[error("{0} changed in the meantime: nothing was written; run this again")]
+    Changed(PathBuf),
+    #[error("the password for {variable} has a line break or is not UTF-8 text")]
+    InvalidPassword { variable: String },
+}
+
+fn list_or_nothing(names: &[String]) -> String {
+    if names.is_empty() { "nothing".to_owned() } else { names.join(", ") }
+}
+
 /// Creates or replaces a file that the command line names.
-pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), String> {
+pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), WriteError> {
     let write = || -> Result<(), FileError> {
         reject_checkout_symlinks(path)?;
         fs::create_dir_all(path.parent().unwrap_or(path))?;
@@ -19,29 +41,22 @@ pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), String> 
         staged.persist(path).map_err(|failure| failure.error)?;
         Ok(())
     };
-    write().map_err(|error| format!("cannot write {}: {error}", path.display()))
+    write().map_err(|error| WriteError::File { path: path.to_owned(), error })
 }
 
 /// Fails unless a new file may be created at this path.
-pub fn check_can_create(path: &Path) -> Result<(), String> {
-    reject_checkout_symlinks(path).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
-    if path.exists() {
-        Err(format!("{} already exists: choose another path", path.display()))
-    } else {
-        Ok(())
-    }
+pub fn check_can_create(path: &Path) -> Result<(), WriteError> {
+    reject_checkout_symlinks(path).map_err(|error| WriteError::File { path: path.to_owned(), error })?;
+    if path.exists() { Err(WriteError::Exists(path.to_owned())) } else { Ok(()) }
 }
 
 /// Fails if the file exists and `is_generated` does not recognize its content.
-pub fn check_can_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) -> Result<(), String> {
-    let name = path.display();
+pub fn check_can_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) -> Result<(), WriteError> {
     match reject_checkout_symlinks(path).and_then(|()| read_unconfined(path)) {
         Ok(old) if is_generated(&old) => Ok(()),
-        Ok(_) => {
-            Err(format!("{name} already exists and was not written by cachewright: choose another path"))
-        }
+        Ok(_) => Err(WriteError::NotGenerated(path.to_owned())),
         Err(error) if error.is_not_found() => Ok(()),
-        Err(error) => Err(format!("cannot write {name}: {error}")),
+        Err(error) => Err(WriteError::File { path: path.to_owned(), error }),
     }
 }
 
@@ -50,14 +65,14 @@ pub fn check_can_overwrite(path: &Path, is_generated: impl Fn(&[u8]) -> bool) ->
 pub(crate) fn rewrite_files<'a>(
     reader: &ConfinedReader,
     edits: impl Iterator<Item = (&'a str, &'a str, &'a str)>,
-) -> Result<(), String> {
+) -> Result<(), WriteError> {
     let mut staged = Vec::new();
     for (name, old, new) in edits {
-        let failed = |error: FileError| format!("cannot write {name}: {error}; nothing was written");
+        let failed = |error: FileError| WriteError::Edit { path: name.into(), error, written: Vec::new() };
         let path = reader.resolve(Path::new(name)).map_err(failed)?;
         reader.check_writable(&path).map_err(failed)?;
         if reader.read_bytes(&path).map_err(failed)? != old.as_bytes() {
-            return Err(format!("{name} changed in the meantime: nothing was written; run this again"));
+            return Err(WriteError::Changed(name.into()));
         }
         let replacement = stage_replacement(&path, new.as_bytes()).map_err(|error| failed(error.into()))?;
         staged.push((name, path, replacement));
@@ -65,13 +80,9 @@ pub(crate) fn rewrite_files<'a>(
     let mut written = Vec::new();
     for (name, path, replacement) in staged {
         if let Err(failure) = replacement.persist(path) {
-            let written = if written.is_empty() { "nothing".to_owned() } else { written.join(", ") };
-            return Err(format!(
-                "cannot write {name}: {}; {written} was written",
-                FileError::Io(failure.error)
-            ));
+            return Err(WriteError::Edit { path: name.into(), error: failure.error.into(), written });
         }
-        written.push(name);
+        written.push(name.to_owned());
     }
     Ok(())
 }
@@ -110,7 +121,7 @@ mod tests {
         let reader = ConfinedReader::for_dir(&dir.path().canonicalize().unwrap());
         let error =
             rewrite_files(&reader, [("a", "old", "new"), ("b", "old", "new")].into_iter()).unwrap_err();
-        assert!(error.starts_with("b changed in the meantime: nothing was written"), "{error}");
+        assert!(error.to_string().starts_with("b changed in the meantime: nothing was written"), "{error}");
         for (name, text) in on_disk {
             assert_eq!(fs::read_to_string(dir.path().join(name)).unwrap(), text);
         }

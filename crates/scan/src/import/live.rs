@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use cachewright_diagnostic::{Diagnostic, Location, builtin};
 use cachewright_live::{
-    Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
+    Address, ConnectOptions, Credentials, Error, NodeState, Protocol, RequestError, Timeouts, TlsClient,
     detect_and_observe, discover_sentinels, reported_peers,
 };
 
@@ -21,12 +21,35 @@ pub struct LiveImport<'a> {
     pub without_napi_ids: bool,
 }
 
+/// Why the configuration of a running server could not be read.
+#[derive(Debug, thiserror::Error)]
+pub enum LiveImportError {
+    #[error("{0}{hint}", hint = .0.explain_hint())]
+    Observe(Error),
+    #[error("{}: set REDISCLI_AUTH{}", Error::NoAuth, Error::NoAuth.explain_hint())]
+    NoPassword,
+    /// A peer of another kind requires a login, and the password was not meant for it.
+    #[error(
+        "{}: give its address with --url, and its password in REDISCLI_AUTH{}",
+        Error::NoAuth,
+        Error::NoAuth.explain_hint()
+    )]
+    PasswordWithheld,
+    #[error("SENTINEL MASTERS: {0}")]
+    SentinelMasters(RequestError),
+    #[error(
+        "before 1.6.40, reading the settings crashes a memcached that was started with -N. If it was not, \
+         add `--without-napi-ids`"
+    )]
+    MayCrashMemcached,
+}
+
 #[derive(Default)]
 pub struct LiveImportSummary {
     /// How to connect to each server that was read.
     pub servers: Vec<ConnectOptions>,
     /// The servers that could not be read, with the reason.
-    pub failures: Vec<(Address, String)>,
+    pub failures: Vec<(Address, LiveImportError)>,
     /// Peers that were reported but not contacted.
     pub skipped_peers: Vec<Address>,
 }
@@ -64,11 +87,16 @@ impl LiveImport<'_> {
                     stack.servers.push(config);
                     summary.servers.push(server.clone());
                 }
-                Err(reason) => {
+                Err(error) => {
                     let title = format!("the spec lacks {address}, which could not be read");
                     let location = Location::Named(address.to_string());
                     stack.diagnostics.push(Diagnostic::at(builtin::PARTLY_CHECKED, location, title));
-                    summary.failures.push((address.clone(), reason + &failure_help(&state, use_login)));
+                    let error = match error {
+                        LiveImportError::Observe(Error::NoAuth) if use_login => LiveImportError::NoPassword,
+                        LiveImportError::Observe(Error::NoAuth) => LiveImportError::PasswordWithheld,
+                        other => other,
+                    };
+                    summary.failures.push((address.clone(), error));
                 }
             }
             // Waiting for sentinels to announce themselves takes seconds, so peers are not queried for them.
@@ -89,15 +117,4 @@ impl LiveImport<'_> {
         }
         summary
     }
-}
-
-/// What to append to the reason why a server could not be read.
-fn failure_help(state: &NodeState, used_login: bool) -> String {
-    let NodeState::Unknown(error) = state else { return String::new() };
-    let advice = match error {
-        Error::NoAuth if used_login => ": set REDISCLI_AUTH",
-        Error::NoAuth => ": give its address with --url, and its password in REDISCLI_AUTH",
-        _ => "",
-    };
-    format!("{advice}{}", error.explain_hint())
 }

@@ -18,7 +18,7 @@ mod snapshot;
 mod verify;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
 use cachewright_lint::{Compiled, compile, compile_layers};
@@ -36,6 +36,15 @@ use crate::{
     ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, assume_primary_addresses,
     build_skeleton,
 };
+
+/// Why no spec can be generated for the server in a file.
+#[derive(Debug, thiserror::Error)]
+pub enum ImportError {
+    #[error("cannot import {0}: it is not Redis, Valkey or memcached")]
+    UnsupportedEngine(PathBuf),
+    #[error("cannot import {path}: {release} is not supported")]
+    UnsupportedRelease { path: PathBuf, release: Release },
+}
 
 /// A spec for existing servers.
 #[derive(Debug)]
@@ -67,7 +76,7 @@ pub fn import(
     stack: &Stack,
     release: Option<Release>,
     today: Date,
-) -> Result<ImportedSpec, String> {
+) -> Result<ImportedSpec, ImportError> {
     import_with_secrets(name, stack, ImportedSecrets::default(), release, today)
 }
 
@@ -78,18 +87,17 @@ pub fn import_with_secrets(
     secrets: ImportedSecrets,
     release: Option<Release>,
     today: Date,
-) -> Result<ImportedSpec, String> {
+) -> Result<ImportedSpec, ImportError> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
     let (servers, stack_indexes) = scale::expand(stack, &mut notes);
     let (forks, supported): (Vec<_>, Vec<_>) =
         servers.into_iter().zip(stack_indexes).partition(|(server, _)| server.is_fork());
     for (fork, _) in forks {
-        let message =
-            format!("cannot import {}: it is not Redis, Valkey or memcached", fork.path().display());
+        let error = ImportError::UnsupportedEngine(fork.path().to_owned());
         if supported.is_empty() {
-            return Err(message);
+            return Err(error);
         }
-        notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &message));
+        notes.push(Note::at(Severity::Unknown, sources, fork.declaration.span, &error.to_string()));
     }
     let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
     let mut secrets = secrets.for_sources(sources);
@@ -157,12 +165,11 @@ fn target(
     server: &ExistingServer,
     release: Option<Release>,
     today: Date,
-) -> Result<Target, String> {
+) -> Result<Target, ImportError> {
     if let Some(running) = &server.live {
         return Ok(running.target);
     }
-    let mut target = target_for_import(sources, server, release, today)
-        .map_err(|reason| format!("cannot import {}: {reason}", server.path().display()))?;
+    let mut target = target_for_import(sources, server, release, today)?;
     // `check` also allows for modules that a server may have, but does not use.
     let uses_module = |name: &str| {
         let facts = directive(target, name).and_then(|known| known.at(target.versions.last));

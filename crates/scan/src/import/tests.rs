@@ -44,7 +44,7 @@ fn specs_match_their_input_or_say_how_they_differ() {
 #[test]
 fn an_unsupported_version_is_an_error() {
     let error = import("x", &stack("# a.conf\nport 1\n"), "5.0".parse().ok(), TODAY).unwrap_err();
-    assert_eq!(error, "cannot import a.conf: Redis 5.0 is not supported");
+    assert_eq!(error.to_string(), "cannot import a.conf: Redis 5.0 is not supported");
 }
 
 #[test]

@@ -5,9 +5,9 @@ mod confidential;
 mod fixes;
 mod notation;
 
-use cachewright_diagnostic::{Diagnostic, Location, Sources, Span};
+use cachewright_diagnostic::{Diagnostic, Location, Sources, Span, merge_duplicates};
 use cachewright_lint::silence::{has_ignore_comment, silence};
-use cachewright_lint::{CheckedServer, Compiled, merge_duplicates};
+use cachewright_lint::{CheckedServer, Compiled};
 
 use self::confidential::ConfidentialValues;
 use crate::Stack;

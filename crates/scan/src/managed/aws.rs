@@ -159,23 +159,34 @@ fn parameters(response: &Value) -> Value {
     items(&response["Parameters"]).filter(is_needed).map(block).collect()
 }
 
+/// Why a text has no default parameters. The parser's message is not kept, because it can quote the text.
+#[derive(Debug, thiserror::Error)]
+pub enum EngineDefaultsError {
+    #[error("it is not valid JSON at line {line}")]
+    InvalidJson { line: usize },
+    #[error("it is not the output of `aws elasticache describe-engine-default-parameters`")]
+    OtherResponse,
+    #[error("it does not name its family: add `--family`")]
+    NoFamily,
+    #[error("the family `{}` is not supported", .0.escape_debug())]
+    UnsupportedFamily(String),
+}
+
 /// Reads the output of `describe-engine-default-parameters`. The version is the newest one of its family.
 pub fn engine_defaults(
     text: &str,
     family: Option<&str>,
-) -> Result<(&'static ServiceVersion, Vec<Parameter>), String> {
+) -> Result<(&'static ServiceVersion, Vec<Parameter>), EngineDefaultsError> {
     let response: Value = serde_json::from_str(text)
-        .map_err(|error| format!("it is not valid JSON at line {}", error.line()))?;
+        .map_err(|error| EngineDefaultsError::InvalidJson { line: error.line() })?;
     let defaults = &response["EngineDefaults"];
     if !defaults["Parameters"].is_array() {
-        return Err("it is not the output of `aws elasticache describe-engine-default-parameters`".to_owned());
+        return Err(EngineDefaultsError::OtherResponse);
     }
-    let family = family
-        .or(defaults["CacheParameterGroupFamily"].as_str())
-        .ok_or("it does not name its family: add `--family`")?;
+    let family =
+        family.or(defaults["CacheParameterGroupFamily"].as_str()).ok_or(EngineDefaultsError::NoFamily)?;
     let version = ELASTICACHE.versions.iter().rfind(|version| version.family == family);
-    let version =
-        version.ok_or_else(|| format!("the family `{}` is not supported", family.escape_debug()))?;
+    let version = version.ok_or_else(|| EngineDefaultsError::UnsupportedFamily(family.to_owned()))?;
     let built_in = ELASTICACHE.family(family);
     let parameter = |item: &Value| {
         let name = item["ParameterName"].as_str()?;

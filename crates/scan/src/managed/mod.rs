@@ -13,7 +13,7 @@ use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::{Property, Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
 
-pub use self::aws::engine_defaults;
+pub use self::aws::{EngineDefaultsError, engine_defaults};
 pub(super) use self::elasticache::read;
 pub use self::redis_cloud::stack_from_account;
 pub(crate) use self::resources::is_elasticache_input;

@@ -20,6 +20,7 @@ use cachewright_servers::value::{
     Defaults, Value, option_value_from_stat, option_value_to_stat, parse_config_get,
 };
 
+use crate::import::live::LiveImportError;
 use crate::{ConfigKind, ExistingServer, Loader, Stack};
 
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
@@ -27,15 +28,12 @@ pub fn server_from_state(
     stack: &mut Stack,
     address: &Address,
     state: &NodeState,
-) -> Result<ExistingServer, String> {
+) -> Result<ExistingServer, LiveImportError> {
     let (kind, identity, text) = match state {
         NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(address, state)),
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
         NodeState::Memcached(state) => {
-            let rows = state.settings.as_ref().ok_or(
-                "before 1.6.40, reading the settings crashes a memcached that was started with -N. If it was not, \
-                 add `--without-napi-ids`",
-            )?;
+            let rows = state.settings.as_ref().ok_or(LiveImportError::MayCrashMemcached)?;
             let mut text = format!("--port={}\n", address.port);
             for option in memcached::options().iter().filter(|option| option.name != "port") {
                 let Some(facts) = option.at(state.identity.version) else { continue };
@@ -59,7 +57,7 @@ pub fn server_from_state(
             }
             (ConfigKind::Memcached, &state.identity, text)
         }
-        NodeState::Unknown(error) => return Err(error.to_string()),
+        NodeState::Unknown(error) => return Err(LiveImportError::Observe(error.clone())),
     };
     let no_files = MemoryFiles::new(&[]);
     let mut loader = Loader::new(&no_files);
@@ -217,8 +215,9 @@ fn push_users(text: &mut String, users: &[Vec<u8>], password: Option<&[u8]>) {
     }
 }
 
-fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
-    let monitored = state.monitored.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
+fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, LiveImportError> {
+    let monitored =
+        state.monitored.as_ref().map_err(|error| LiveImportError::SentinelMasters(error.clone()))?;
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);

@@ -53,7 +53,7 @@ pub(super) struct CommandLine {
 }
 
 impl CommandLine {
-    /// Follows `main` in server.c. tests/servers/argv.rs compares it with real servers.
+    /// Follows `main` in server.c. tests/it/argv.rs compares it with real servers.
     pub(super) fn redis(mut args: &[MappedText], release: Option<Release>) -> Self {
         let mut parsed = CommandLine::default();
         if let [file, rest @ ..] = args

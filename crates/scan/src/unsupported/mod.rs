@@ -11,7 +11,7 @@ use super::format::{extension, file_name, first_word, indentation, yaml_key};
 use super::kind::is_directive;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-pub(crate) enum UnsupportedFormat {
+pub enum UnsupportedFormat {
     #[strum(to_string = "Terraform other than ElastiCache resources")]
     Terraform,
     #[strum(to_string = "Helm charts")]

@@ -146,11 +146,20 @@ pub struct NumericRange {
     pub unit: ValueUnit,
 }
 
+/// Why a text is not a [`NumericRange`].
+#[derive(Debug, thiserror::Error)]
+pub enum ParseRangeError {
+    #[error("{0:?} is not a range")]
+    InvalidBounds(String),
+    #[error(transparent)]
+    UnknownUnit(serde::de::value::Error),
+}
+
 impl FromStr for NumericRange {
-    type Err = String;
+    type Err = ParseRangeError;
 
     /// Parses `0..65535 tcp-port`. A bound can be a type name: `i32` is `i32::MAX`, and `-i32` is `i32::MIN`.
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         let bound = |text: &str| match text {
             "i32" => Some(i32::MAX.into()),
             "-i32" => Some(i32::MIN.into()),
@@ -164,10 +173,10 @@ impl FromStr for NumericRange {
         };
         let (range, unit) = text.split_once(' ').unwrap_or((text, "none"));
         let bounds = range.split_once("..").and_then(|(low, high)| Some((bound(low)?, bound(high)?)));
-        let (min, max) =
-            bounds.filter(|(min, max)| min <= max).ok_or_else(|| format!("{text:?} is not a range"))?;
-        let unit = ValueUnit::deserialize(unit.into_deserializer());
-        let unit = unit.map_err(|error: serde::de::value::Error| error.to_string())?;
+        let (min, max) = bounds
+            .filter(|(min, max)| min <= max)
+            .ok_or_else(|| ParseRangeError::InvalidBounds(text.to_owned()))?;
+        let unit = ValueUnit::deserialize(unit.into_deserializer()).map_err(ParseRangeError::UnknownUnit)?;
         Ok(NumericRange { min, max, unit })
     }
 }

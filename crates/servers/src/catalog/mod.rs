@@ -27,7 +27,8 @@ mod tests;
 pub use self::command_set::{CommandSet, VersionCommands};
 pub use self::directive::{
     ConfigGetVisibility, Directive, DirectiveFacts, DirectiveGroup, EnumWord, MissingFeatureBehavior,
-    NumericRange, RepeatBehavior, SettingOwner, SpecialSyntax, StringValidator, ValueKind, ValueUnit,
+    NumericRange, ParseRangeError, RepeatBehavior, SettingOwner, SpecialSyntax, StringValidator, ValueKind,
+    ValueUnit,
 };
 pub use self::directive_table::secret_setting_names;
 pub use self::directives::{directive, directive_and_spelling, directives, minor, supported_minors};

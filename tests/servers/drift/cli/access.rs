@@ -1,11 +1,12 @@
 //! Logins, other addresses, and TLS.
 
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::tls::Certificates;
+
 use super::{CANARY, Fixture, server};
 use crate::drift::fixes;
 use crate::drift::fixture::version_and_build;
 use crate::support::cli::{Run, cachewright, capture};
-use crate::support::port::Port;
-use crate::support::tls::Certificates;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]

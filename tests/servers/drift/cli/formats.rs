@@ -19,7 +19,7 @@ fn metrics_are_valid_and_zero_without_drift() {
         |index, class: &str| metric("cachewright_drift_differences", index, &format!(",class=\"{class}\""));
     assert_eq!((differences(0, "not-in-spec"), differences(1, "not-in-spec")), (1.0, 0.0));
     for index in [0, 1] {
-        for class in ["changed", "at-restart", "moved", "unreadable"] {
+        for class in ["changed", "moved", "unreadable"] {
             assert!(differences(index, class).abs() < 0.5);
         }
         assert!((metric("cachewright_drift_node_observed", index, "") - 1.0).abs() < 0.5);

@@ -9,13 +9,13 @@ mod secrets;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
 use tempfile::TempDir;
 
 use crate::drift::fixture::version_and_build;
-use crate::support::cli::{Run, cachewright, capture};
-use crate::support::port::Port;
-use crate::support::running_server::RunningServer;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::cli::{MOST_VERBOSE, Run, cachewright, capture};
 
 /// The servers' password, which must never appear in the output.
 const CANARY: &str = "c4n4ry-right-p4ssword";
@@ -86,7 +86,7 @@ impl Fixture {
 
     fn cachewright(&self, command: &str) -> Command {
         let mut cli = cachewright();
-        cli.arg(command).arg(self.spec_path()).stdin(Stdio::null());
+        cli.args([MOST_VERBOSE, command]).arg(self.spec_path()).stdin(Stdio::null());
         cli.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
         cli
     }
@@ -214,7 +214,7 @@ fn errors_in_the_spec_are_reported_but_not_lints() {
     assert_eq!(run.err, "");
     std::fs::write(&spec, format!("{text}config.hz = \"many\"\n")).unwrap();
     let run = drift(&spec);
-    assert_eq!((run.code, run.out.as_str()), (Some(1), ""));
+    assert_eq!((run.code, run.out.as_str()), (Some(2), ""));
     assert!(run.err.contains("[invalid-value]"), "{}", run.err);
     assert_eq!(drift(Path::new("/nowhere.toml")).code, Some(2));
 }

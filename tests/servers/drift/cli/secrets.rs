@@ -5,11 +5,12 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 
+use cachewright_test_servers::files::sha256;
+use cachewright_test_servers::port::Port;
+
 use super::{CANARY, Fixture, server};
 use crate::drift::fixture::version_and_build;
-use crate::support::cli::{Run, cachewright, capture};
-use crate::support::files::sha256;
-use crate::support::port::Port;
+use crate::support::cli::{MOST_VERBOSE, Run, cachewright, capture};
 
 const WRONG: &str = "c4n4ry-wrong-p4ssword";
 const LIVE: &str = "c4n4ry-live-p4ssword";
@@ -31,7 +32,7 @@ fn passwords_are_not_in_any_report() {
     let check = |what: &str, run: &Run, codes: &[i32]| {
         assert!(codes.contains(&run.code.unwrap()), "{what}: {:?}\n{}{}", run.code, run.out, run.err);
         for secret in secrets.iter().copied().chain(hashes.iter().map(String::as_str)) {
-            let all = format!("{}{}", run.out, run.err);
+            let all = run.output_and_log();
             assert!(!all.contains(secret), "{what}: {all}");
             // The first eight characters of a password must not appear either.
             assert!(!all.contains(&secret[..8]) || secret.len() == 64, "{what}: {all}");
@@ -80,6 +81,18 @@ fn passwords_are_not_in_any_report() {
         assert_eq!(run.err, "");
     }
     echo_server.join().unwrap();
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_log_shows_each_file_and_command_but_no_password() {
+    let fixture = Fixture::start(server());
+    let log = fixture.drift(&[]).log;
+    for event in
+        ["spec.toml elapsed=", ": connect elapsed=", ": AUTH ••• elapsed=", ": CONFIG GET * elapsed="]
+    {
+        assert!(log.contains(event), "{event}\n{log}");
+    }
 }
 
 /// A file with secrets is read like in `start.sh`. A shell would execute parts of this password.
@@ -141,16 +154,20 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
     };
     let drift = || {
         let mut cli = cachewright();
-        capture(cli.arg("drift").arg(&spec).env("PASSWORD", CANARY))
+        capture(cli.args([MOST_VERBOSE, "drift"]).arg(&spec).env("PASSWORD", CANARY))
     };
     std::fs::write(&spec, text("")).unwrap();
     let run = drift();
     assert_eq!(run.code, Some(3), "{}", run.out);
-    assert!(run.out.contains("unknown command 'AUTH'") && !run.out.contains(&CANARY[..4]), "{}", run.out);
+    assert!(
+        run.out.contains("unknown command 'AUTH'") && !run.output_and_log().contains(&CANARY[..4]),
+        "{}",
+        run.out
+    );
     // If the spec declares the `rename-command`, `drift` authenticates with the new command name.
     std::fs::write(&spec, text("rename-command = [[\"AUTH\", \"ENTER\"]]\n")).unwrap();
     let run = drift();
     assert!(run.code != Some(3), "{}{}", run.out, run.err);
-    assert!(!run.out.contains(&CANARY[..4]), "{}", run.out);
+    assert!(!run.output_and_log().contains(&CANARY[..4]), "{}", run.out);
     drop(instance);
 }

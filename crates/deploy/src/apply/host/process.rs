@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use cachewright_diagnostic::io_error_message;
 use cachewright_model::Service;
 use cachewright_scan::files::write_atomic;
 use cachewright_servers::text::conf::split_args;
@@ -31,7 +32,7 @@ pub(crate) struct ProcessHost {
 
 impl From<io::Error> for HostError {
     fn from(error: io::Error) -> Self {
-        HostError::Failed(cachewright_diagnostic::io_error_message(&error))
+        HostError::Failed(io_error_message(&error))
     }
 }
 
@@ -104,7 +105,9 @@ impl ProcessHost {
 
 impl Host for ProcessHost {
     fn run(&self, _: &Service, args: &[&str]) -> Result<String, HostError> {
+        let start = std::time::Instant::now();
         let output = clean_command(args[0]).args(&args[1..]).stdin(Stdio::null()).output()?;
+        tracing::debug!(status = output.status.code(), elapsed = ?start.elapsed(), "run {}", args.join(" "));
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim().to_owned();
         if output.status.success() { Ok(text) } else { Err(HostError::Failed(text)) }
     }
@@ -121,7 +124,7 @@ impl Host for ProcessHost {
         files.iter().try_for_each(|file| {
             let path = Path::new(&file.path);
             DirBuilder::new().recursive(true).mode(0o700).create(path.parent().unwrap_or(path))?;
-            write_atomic(path, &file.bytes, file.mode).map_err(HostError::Failed)
+            write_atomic(path, &file.bytes, file.mode).map_err(|error| HostError::Failed(error.to_string()))
         })
     }
 
@@ -190,6 +193,7 @@ impl Host for ProcessHost {
             .stderr(log)
             .process_group(0)
             .spawn()?;
+        tracing::debug!(pid = child.id(), "start {unit}");
         // So that a server that stops during this run does not stay a zombie.
         std::thread::spawn(move || child.wait());
         Ok(())

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -31,6 +31,8 @@ const HOST_OPTIONS: [&str; 5] = ["user", "port", "identityfile", "proxyjump", "p
 
 pub struct SshHost {
     spec: String,
+    /// The name or address that ssh was given.
+    target: String,
     child: Child,
     requests: Arc<Mutex<Option<ChildStdin>>>,
     replies: Mutex<BufReader<ChildStdout>>,
@@ -54,7 +56,12 @@ impl Ssh<'_> {
             return Err(HostError::Unreachable("this is not a host name".to_owned()));
         }
         let is_alias = name != address && self.is_configured(name);
-        let host = self.open(if is_alias { name } else { address }, may_prompt)?;
+        let target = if is_alias { name } else { address };
+        let start = Instant::now();
+        let host = self.open(target, may_prompt);
+        let error = host.as_ref().err().map(ToString::to_string);
+        tracing::debug!(error, elapsed = ?start.elapsed(), "ssh {target}: connect");
+        let host = host?;
         // Staging and production may use the same names.
         if is_alias
             && address.parse::<IpAddr>().is_ok()
@@ -85,7 +92,9 @@ impl Ssh<'_> {
 
     fn is_configured(&self, name: &str) -> bool {
         let options = |name: &str| -> Vec<String> {
+            let start = Instant::now();
             let output = Command::new("ssh").args(self.config_args()).args(["-G", "--", name]).output();
+            tracing::debug!(elapsed = ?start.elapsed(), "ssh -G {name}");
             let text = output.map(|output| lossy(&output.stdout)).unwrap_or_default();
             let is_specific = |line: &&str| match line.split_once(' ') {
                 Some(("hostname", target)) => !target.eq_ignore_ascii_case(name),
@@ -137,6 +146,7 @@ impl Ssh<'_> {
         let requests = Arc::new(Mutex::new(Some(stdin)));
         let host = SshHost {
             spec: self.spec.to_owned(),
+            target: target.to_owned(),
             child,
             requests,
             replies: Mutex::new(BufReader::new(stdout)),
@@ -170,6 +180,19 @@ fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).trim().to_owned()
 }
 
+/// A call for the log. Only `write_files` carries secrets, in the contents of its files.
+fn describe_call(words: &[impl AsRef<[u8]>]) -> String {
+    let words: Vec<&[u8]> = words.iter().map(AsRef::as_ref).collect();
+    let shown = match words.as_slice() {
+        // Each file is three words: path, mode and contents.
+        [name @ b"write_files", _kind, _user, _group, files @ ..] => {
+            std::iter::once(*name).chain(files.iter().step_by(3).copied()).collect()
+        }
+        _ => words,
+    };
+    lossy(&shown.join(&b' '))
+}
+
 fn account(service: &Service) -> [&str; 2] {
     [&service.user, service.group.as_deref().unwrap_or_default()]
 }
@@ -201,11 +224,14 @@ impl SshHost {
         }
         // Lock before sending, so that each thread reads the reply to its own request.
         let (mut replies, mut line) = (lock(&self.replies), String::new());
-        self.send(&request)?;
-        let reply = replies.read_line(&mut line).ok().and_then(|_| {
+        let start = Instant::now();
+        let reply = self.send(&request).ok().and_then(|()| {
+            replies.read_line(&mut line).ok()?;
             let (output, status) = line.strip_suffix('\n')?.split_once(' ')?;
             Some((status.parse().ok()?, BASE64_STANDARD.decode(output).ok()?))
         });
+        let status: Option<i32> = reply.as_ref().map(|(status, _)| *status);
+        tracing::debug!(status, elapsed = ?start.elapsed(), "ssh {}: {}", self.target, describe_call(words));
         reply.ok_or_else(|| self.disconnected())
     }
 
@@ -342,7 +368,9 @@ impl Host for SshHost {
                 &format!("{}:{address}", socket.display()),
                 "-S",
             ]);
+            let start = Instant::now();
             let output = ssh.arg(self.dir.path().join("control")).arg("host").output();
+            tracing::debug!(elapsed = ?start.elapsed(), "ssh {}: forward {address}", self.target);
             output.ok().filter(|output| output.status.success()).ok_or_else(|| self.disconnected())?;
         }
         Ok(Some(socket))
@@ -355,5 +383,16 @@ impl Drop for SshHost {
         // It would wait for open tunnels, or for a host that is gone.
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_has_the_paths_of_files_but_not_their_contents() {
+        let call = ["write_files", "private", "redis", "", "/a", "600", "hunter2", "/b", "600", "hunter2"];
+        assert_eq!(describe_call(&call), "write_files /a /b");
     }
 }

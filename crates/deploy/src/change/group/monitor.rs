@@ -5,8 +5,9 @@
 //! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
 
 use cachewright_live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Sentinel, SentinelSet};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Sentinel, SentinelSet, SettingValue};
 use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
+use cachewright_servers::value::Value;
 
 use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
 use super::roles::{self, monitored_address};
@@ -459,8 +460,7 @@ fn scripts_allowed(set: &SentinelSet, sentinel: &Sentinel) -> bool {
 }
 
 /// `replica-announced no`.
-const NOT_ANNOUNCED: cachewright_model::SettingValue =
-    cachewright_model::SettingValue::Value(cachewright_servers::value::Value::Bool(false));
+const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
 
 fn instances(
     observation: &Result<Vec<InfoFields>, RequestError>,

@@ -1,6 +1,6 @@
 //! The diff as JSON. `docs/diff.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
 
-use cachewright_diagnostic::output::json;
+use cachewright_diagnostic::output::{help, json};
 use cachewright_diagnostic::{Level, Sources};
 use serde::Serialize;
 
@@ -93,9 +93,7 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         },
         risk: risk(change).map(str::to_owned),
         note: change.note.clone().or_else(|| match &change.action {
-            Some(Action::Edit(help, syntax)) => {
-                Some(cachewright_diagnostic::output::help::render(help, *syntax))
-            }
+            Some(Action::Edit(help, syntax)) => Some(help::render(help, *syntax)),
             Some(Action::Manual(text)) => Some(text.clone()),
             _ => None,
         }),

@@ -10,8 +10,9 @@ mod tests;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::output::ci::CiFormat;
-use cachewright_diagnostic::output::messages;
+use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::messages::Message;
+use cachewright_diagnostic::output::{help, messages};
 use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
 use cachewright_model::{Model, SentinelSet};
 
@@ -124,8 +125,7 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
 fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     let mut all = Vec::new();
     for UpgradeDiagnostics { diagnostics, sources, secrets, is_auto_fixable: is_fixed } in &diff.diagnostics {
-        let report =
-            cachewright_diagnostic::output::json::CheckReport { diagnostics, sources, redact: secrets };
+        let report = CheckReport { diagnostics, sources, redact: secrets };
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
                 Some(Owner::Deployment(name)) => name.clone(),
@@ -152,7 +152,7 @@ fn action_label(change: &Change) -> String {
         (_, Some(Action::Risky { .. })) => "restart, check first".to_owned(),
         (_, Some(Action::Restart)) => "restart".to_owned(),
         (_, Some(Action::Manual(text))) => text.clone(),
-        (_, Some(Action::Edit(help, syntax))) => cachewright_diagnostic::output::help::render(help, *syntax),
+        (_, Some(Action::Edit(help, syntax))) => help::render(help, *syntax),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use cachewright_diagnostic::{Diagnostic, Spanned, builtin, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 use cachewright_lint::fix::{EditedFile, diagnostic_key};
 use cachewright_lint::{Compiled, is_model_rule};
 use cachewright_model::spec::Date;
@@ -14,7 +14,7 @@ use cachewright_servers::catalog::{Engine, Release, supported_minors};
 
 use super::{CompareError, UpgradeRequest};
 use crate::diff::{Diff, ImportedSide, UpgradeDiagnostics, diff_existing};
-use crate::upgrade::{is_known_version, target_engine};
+use crate::upgrade::{UpgradeError, is_known_version, target_engine};
 
 /// Two states of the same servers.
 pub struct StackComparison {
@@ -56,9 +56,9 @@ impl StackComparison {
     }
 
     /// The files with the new versions in their image tags. Fails for a tag whose new form is not certain.
-    pub fn retagged_files(&self) -> Result<BTreeMap<PathBuf, EditedFile>, String> {
+    pub fn retagged_files(&self) -> Result<BTreeMap<PathBuf, EditedFile>, UpgradeError> {
         if self.findings[1].diagnostics.has_errors() {
-            return Err("nothing was written: fix the errors first".to_owned());
+            return Err(UpgradeError::HasErrors);
         }
         let (sources, mut images) = (&self.old.stack.sources, BTreeMap::new());
         for (old, new) in self.old.stack.servers.iter().zip(&self.new.stack.servers) {
@@ -80,10 +80,12 @@ impl StackComparison {
                 _ => None,
             };
             let manual = || {
-                format!(
-                    "{}: `--write` only edits a plain tag of the same image that no other server uses; change this by hand",
-                    sources.locate(target.span)
-                )
+                let position = sources.locate(target.span);
+                UpgradeError::CannotEditTag {
+                    file: position.file.to_owned(),
+                    line: position.start.line,
+                    column: position.start.column,
+                }
             };
             images.insert(target.span, image.ok_or_else(manual)?);
         }
@@ -152,11 +154,9 @@ fn import_side(
     today: Date,
 ) -> Result<(ImportedSide, ImportedSecrets), CompareError> {
     let ImportedSpec { mut compiled, nodes, lines, secrets, .. } =
-        import_with_secrets("servers", &stack, secrets, release, today).map_err(CompareError::Usage)?;
+        import_with_secrets("servers", &stack, secrets, release, today).map_err(CompareError::Import)?;
     compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
-    let invalid =
-        || CompareError::Usage("cannot compare these servers; `cachewright import` shows why".to_owned());
-    let model = compiled.take_checked_model().ok_or_else(invalid)?;
+    let model = compiled.take_checked_model().ok_or(CompareError::InvalidImport)?;
     let lost = lines.into_iter().filter(|line| line.outcome.severity().is_some());
     Ok((ImportedSide { stack, model, nodes, lost_directives: lost.map(|line| line.name).collect() }, secrets))
 }
@@ -164,7 +164,7 @@ fn import_side(
 impl UpgradeRequest<'_> {
     /// Compares the servers with themselves on the new version. Fails if they do not start as they are.
     pub fn preview_stack(&self, stack: &Stack, today: Date) -> Result<StackComparison, CompareError> {
-        let upgraded = self.apply_to(stack.clone()).map_err(CompareError::Usage)?;
+        let upgraded = self.apply_to(stack.clone()).map_err(CompareError::Upgrade)?;
         let mut current = check_stack(stack, self.from, today);
         current.diagnostics.retain_mut(|diagnostic| !diagnostic.rule.is_lint());
         if current.diagnostics.has_errors() {
@@ -173,12 +173,11 @@ impl UpgradeRequest<'_> {
         StackComparison::new(stack.clone(), upgraded, self.from, today)
     }
 
-    fn apply_to(&self, mut stack: Stack) -> Result<Stack, String> {
+    fn apply_to(&self, mut stack: Stack) -> Result<Stack, UpgradeError> {
         let name = |server: &ExistingServer| server.path().to_string_lossy().into_owned();
         let names: BTreeSet<String> = stack.servers.iter().map(name).collect();
         if let Some(unknown) = self.deployments.iter().find(|name| !names.contains(*name)) {
-            let known: Vec<&str> = names.iter().map(String::as_str).collect();
-            return Err(format!("there is no server `{unknown}`, only {}", quoted_list(&known)));
+            return Err(UpgradeError::UnknownServer { name: unknown.clone(), known: Vec::from_iter(names) });
         }
         let is_selected = |server: &ExistingServer| {
             !server.is_fork() && (self.deployments.is_empty() || self.deployments.contains(&name(server)))
@@ -197,14 +196,13 @@ impl UpgradeRequest<'_> {
             None => is_known_version(engine, versions),
         };
         if !engines.into_iter().any(can_run) {
-            return Err(format!("none of the servers can run {versions}"));
+            return Err(UpgradeError::NoServerCanRun(versions));
         }
         for server in
             stack.servers.iter_mut().filter(|server| is_selected(server) && can_run(engine_of(server)))
         {
-            let current = stated_release(server, self.from).ok_or_else(|| {
-                format!("which version does `{}` run now? Add it, for example `--version 7.2`", name(server))
-            })?;
+            let current = stated_release(server, self.from)
+                .ok_or_else(|| UpgradeError::UnknownCurrentVersion { server: name(server) })?;
             let (engine, span) = (
                 to.unwrap_or(current.engine),
                 server.release.map_or(server.declaration.span, |tag| tag.span),

@@ -11,15 +11,21 @@ use cachewright_lint::{Compiled, is_model_rule};
 use cachewright_model::spec::Date;
 use cachewright_model::{Checked, Model};
 use cachewright_render::{Artifact, RenderError, RenderOptions, render_all};
-use cachewright_scan::input::Input;
+use cachewright_scan::import::ImportError;
+use cachewright_scan::input::{Input, InputError};
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
 pub use self::existing::StackComparison;
 use crate::diff::{Diff, DiffSide, UpgradeDiagnostics, diff};
+pub use crate::upgrade::UpgradeError;
 use crate::upgrade::{new_diagnostics, upgrade_edits};
 
 pub enum CompareError {
-    Usage(String),
+    Input(InputError),
+    Import(ImportError),
+    /// Existing servers were imported, but the resulting spec has errors.
+    InvalidImport,
+    Upgrade(UpgradeError),
     /// Its diagnostics say why it cannot be rendered.
     InvalidSpec(Box<Compiled>),
     /// Its diagnostics say why an existing server refuses its configuration.
@@ -77,7 +83,7 @@ pub struct UpgradePreview {
 impl UpgradeRequest<'_> {
     pub fn preview(&self, input: &Input, today: Date) -> Result<UpgradePreview, CompareError> {
         let compiled = input.compile(today);
-        let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Usage)?;
+        let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Upgrade)?;
         if edits.is_empty() {
             let new = RenderedSpec::ignoring_rules(compiled)?;
             return Ok(UpgradePreview {
@@ -87,11 +93,7 @@ impl UpgradeRequest<'_> {
                 edited_files: BTreeMap::new(),
             });
         }
-        let cannot_edit = || {
-            CompareError::Usage(
-                "cannot edit the spec: set `version` by hand, and use `cachewright diff`".to_owned(),
-            )
-        };
+        let cannot_edit = || CompareError::Upgrade(UpgradeError::CannotEditSpec);
         let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
         let diagnostics = new_diagnostics(&edited.old.diagnostics, &edited.new);
         let new =

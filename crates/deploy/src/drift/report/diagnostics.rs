@@ -7,7 +7,7 @@ use cachewright_diagnostic::{Diagnostic, Help, Level, Rule};
 use cachewright_live::advice::advice;
 
 use super::fix::DriftFix;
-use super::{DriftReport, format_live_value, format_wanted_value};
+use super::{DriftReport, format_wanted_value};
 use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
 use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE};
 use crate::change::{Change, ChangeClass, NodeReport};
@@ -39,7 +39,7 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
     for group in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
         for change in group.differences {
             let rule = match change.class {
-                ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart => DRIFTED,
+                ChangeClass::Changed | ChangeClass::NotInSpec => DRIFTED,
                 ChangeClass::Expected => EXPECTED_CHANGE,
                 ChangeClass::Unreadable => NOT_CHECKED,
             };
@@ -77,9 +77,8 @@ fn accepted(report: &NodeReport<'_>) -> impl Iterator<Item = Diagnostic> {
 
 fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Diagnostic {
     let values = (change.class != ChangeClass::Unreadable)
-        .then(|| format!("wanted {}, live {}", format_wanted_value(change), format_live_value(change)));
-    let source = change.drift_source.map(|source| source.to_string());
-    let details: Vec<String> = values.into_iter().chain(change.note.clone()).chain(source).collect();
+        .then(|| format!("wanted {}, live {}", format_wanted_value(change), change.live));
+    let details: Vec<String> = values.into_iter().chain(change.note.clone()).collect();
     let span = change.span.unwrap_or(report.node.group_name().span);
     Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")))
 }

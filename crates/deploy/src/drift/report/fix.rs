@@ -1,6 +1,7 @@
 //! Turns the action for a difference into shell commands that are ready to paste, or into manual instructions.
 
 use cachewright_diagnostic::escape::escape_controls_inline;
+use cachewright_diagnostic::output::help;
 use cachewright_live::{ConnectionDetails, LoginSource, PasswordSource, renamed_commands};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::evaluate_rules;
@@ -37,9 +38,7 @@ impl DriftFix {
             |reason| vec![FixStep::Text(format!("{reason}; or {}", restart_instructions(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
             Action::Manual(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
-            Action::Edit(help, syntax) => {
-                ("by-hand", vec![FixStep::Text(cachewright_diagnostic::output::help::render(help, *syntax))])
-            }
+            Action::Edit(help, syntax) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
             Action::Restart => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
             Action::Commands(commands) => match shell_commands(report, nodes, commands) {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),

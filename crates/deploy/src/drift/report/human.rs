@@ -9,7 +9,7 @@ use cachewright_model::{AnyNode, Model};
 
 use super::fix::DriftFix;
 use super::rows::{DriftRow, RowDetail};
-use super::{DriftReport, format_live_value, format_wanted_value, rows};
+use super::{DriftReport, format_wanted_value, rows};
 use crate::change::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
 
@@ -112,13 +112,12 @@ fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftR
 
 fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
     let note = difference.note.clone().map(RowDetail::Text);
-    let source = difference.drift_source.map(|source| RowDetail::Text(source.to_string()));
     let fix = fix.map(|fix| RowDetail::Fix(fix.steps));
     DriftRow {
         subject: difference.subject.to_string(),
         wanted: format_wanted_value(difference),
-        live: format_live_value(difference),
-        details: note.into_iter().chain(source).chain(fix).collect(),
+        live: difference.live.to_string(),
+        details: note.into_iter().chain(fix).collect(),
     }
 }
 
@@ -220,7 +219,7 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
         let differences = report.nodes.iter().flat_map(NodeReport::differences);
         let mut unlisted =
             differences.filter(|change| is_expected(report, change) && change.action.is_none());
-        let hint = if !verbose && unlisted.next().is_some() { " (`--verbose` lists all)" } else { "" };
+        let hint = if !verbose && unlisted.next().is_some() { " (`--all` lists them)" } else { "" };
         extras.push(format!("{}{hint}", pluralize(counts.expected_changes, "expected change")));
     }
     if counts.accepted_differences > 0

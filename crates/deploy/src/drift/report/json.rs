@@ -8,11 +8,11 @@ use serde::Serialize;
 
 use super::DriftReport;
 use super::fix::DriftFix;
-use crate::change::{Change, ComparedValue, DriftSource, NodeReport};
+use crate::change::{Change, ComparedValue, NodeReport};
 use crate::drift::baseline::AcceptedChange;
 
 const FORMAT: &str = "cachewright.drift";
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 pub(super) fn render(report: &DriftReport<'_>) -> String {
     let totals = report.totals();
@@ -82,7 +82,6 @@ fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) ->
         live: value(&change.live),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
         note: change.note.as_deref(),
-        standing: change.drift_source.map(DriftSource::name),
         place: change.span.map(|span| location(report.sources, span)),
     }
 }
@@ -150,7 +149,6 @@ struct DifferenceJson<'a> {
     live: ValueJson<'a>,
     fix: Option<FixJson>,
     note: Option<&'a str>,
-    standing: Option<&'static str>,
     place: Option<LocationJson<'a>>,
 }
 

@@ -15,7 +15,7 @@ use cachewright_diagnostic::{Diagnostic, Sources};
 use cachewright_live::ConnectionDetails;
 use cachewright_model::Model;
 
-use crate::change::{Change, ChangeClass, ComparedValue, DriftSource, DriftTotals, NodeReport, Subject};
+use crate::change::{Change, ChangeClass, ComparedValue, DriftTotals, NodeReport, Subject};
 use crate::plan::Step;
 
 #[derive(Debug, Clone, Copy)]
@@ -80,18 +80,6 @@ fn format_wanted_value(difference: &Change) -> String {
             format!("{value} (default)")
         }
         value => value.to_string(),
-    }
-}
-
-/// The server's value, with "(at the next start)" appended if it only takes effect after a restart.
-fn format_live_value(difference: &Change) -> String {
-    let after_restart = difference.class == ChangeClass::AtRestart
-        || (difference.class == ChangeClass::Expected
-            && difference.drift_source == Some(DriftSource::Pending));
-    if after_restart {
-        format!("{} (at the next start)", difference.live)
-    } else {
-        difference.live.to_string()
     }
 }
 

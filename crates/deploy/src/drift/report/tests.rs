@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_lint::Compiled;
 use cachewright_lint::example::compile_example;
-use cachewright_live::{Error, LoginSource, PasswordSource};
+use cachewright_live::{Error, LoginSource, PasswordSource, declared_address};
 use cachewright_model::AnyNode;
 use cachewright_model::spec::{Date, SecretRef};
 
@@ -66,7 +66,6 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         action: None,
         span: None,
         note: None,
-        drift_source: None,
         allows_anonymous_access: false,
     }
 }
@@ -96,7 +95,6 @@ impl Fixture {
         let mut memory = setting("maxmemory", ChangeClass::Changed, "4gb", "2gb");
         memory.action = Some(Action::Commands(vec![command("CONFIG SET maxmemory 4gb")]));
         memory.span = span_of("maxmemory =");
-        memory.drift_source = Some(DriftSource::RunningOnly);
         let mut databases = setting("databases", ChangeClass::NotInSpec, "16", "32");
         databases.action = Some(Action::Restart);
         let mut io = setting("io-threads", ChangeClass::NotInSpec, "1", "4");
@@ -128,11 +126,6 @@ impl Fixture {
             ..setting("masterauth", ChangeClass::Changed, "", "")
         };
         let title = setting("proc-title-template", ChangeClass::NotInSpec, "{title}", "a\u{1b}[2Jb");
-        let save = Change {
-            drift_source: Some(DriftSource::Rewritten),
-            action: Some(Action::Commands(vec![command("CONFIG REWRITE")])),
-            ..setting("save", ChangeClass::AtRestart, "", "900 1")
-        };
         let failover = Change {
             subject: Subject::Role,
             note: Some("the initial primary was cache-a1; a failover or a command has changed it".to_owned()),
@@ -151,7 +144,7 @@ impl Fixture {
         fixture.outcomes = BTreeMap::from([
             ("sessions/cache-a1", Ok(vec![databases.clone(), io.clone(), memory.clone(), user])),
             ("sessions/cache-b1", Ok(vec![failover, memory.clone(), secret])),
-            ("sessions/cache-c1", Ok(vec![memory, save, title])),
+            ("sessions/cache-c1", Ok(vec![memory, title])),
             ("queue/cache-a1", Ok(vec![unreadable])),
             ("catalog/cache-a1", Err(Error::WrongPass(wrongpass.to_owned()))),
             ("catalog/cache-b1", Err(Error::NoConnection("Connection refused".to_owned()))),
@@ -170,7 +163,7 @@ impl Fixture {
             .collect();
         let password = PasswordSource::Spec(SecretRef::Env("CATALOG_PASSWORD".to_owned()));
         let route = |node: &AnyNode<'_>| ConnectionDetails {
-            address: cachewright_live::declared_address(model, node),
+            address: declared_address(model, node),
             address_override: (node.group_dir() == "queue").then(|| "127.0.0.1:16380".parse().unwrap()),
             login: Some(LoginSource { user: None, password: password.clone() }),
             tls_cli_args: Vec::new(),

@@ -3,7 +3,7 @@
 mod groups;
 
 use cachewright_live::{
-    ClusterNode, ErrorKind, InfoFields, NodeState, SentinelState, ServerState, cluster_nodes,
+    ClusterNode, Error, ErrorKind, InfoFields, NodeState, SentinelState, ServerState, cluster_nodes,
 };
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::client_files;
@@ -157,12 +157,10 @@ impl<'m> Observed<'m> {
         match &self.state {
             _ if unit == Some(UnitState::Changing) => Status::Busy(Activity::StartingOrStopping),
             NodeState::Unknown(error) => match (error, unit) {
-                (cachewright_live::Error::Busy(reply), _) if reply.starts_with("LOADING") => {
-                    Status::Busy(Activity::Loading)
-                }
+                (Error::Busy(reply), _) if reply.starts_with("LOADING") => Status::Busy(Activity::Loading),
                 // A memcached that only speaks the binary protocol.
-                (cachewright_live::Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
-                (cachewright_live::Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
+                (Error::Unsupported(_), Some(UnitState::Active)) => Status::Running,
+                (Error::Unsupported(_), Some(UnitState::Stopped)) => Status::Stopped,
                 // A closed port alone is no proof: it may be the network. The unit must be stopped too.
                 (_, Some(UnitState::Stopped)) if error.kind() == ErrorKind::Unreachable => Status::Stopped,
                 _ => Status::Unresponsive(error.to_string()),

@@ -3,7 +3,7 @@
 
 mod existing;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Span};
 use cachewright_model::{Deployment, Model, Monitor, Node, SentinelSet, Topology};
 
 use crate::access::{
@@ -77,7 +77,7 @@ fn check_sentinels(
         deployment.name.value
     );
     let mut diagnostic = diagnostic(deployment, title);
-    diagnostic.location = cachewright_diagnostic::Location::Span(monitor.sentinel_set.span);
+    diagnostic.location = Location::Span(monitor.sentinel_set.span);
     Some(
         diagnostic
             .label("they monitor it")

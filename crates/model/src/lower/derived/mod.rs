@@ -366,7 +366,7 @@ pub(super) fn check_explicit_tls(
     let mut diagnostic = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
         .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }`, and remove the line; `port = …` in it opens a TLS port beside the plain one")
         .help("or insist on it with `{ override = … }`")
-        .note("the port that sentinels watch and the links of the bootstrap script follow the table: they would not speak TLS")
+        .note("the ports that sentinels and replicas connect to follow the table: they would not speak TLS")
         .owned_by(context.owner);
     for (name, span) in others {
         diagnostic = diagnostic.related(*span, format!("`{name}` follows from it too"));

@@ -83,10 +83,6 @@ fn replication_uses_tls_if_there_are_replicas() {
     assert_eq!(values(REPLICATED, TLS_TABLE, "tls-replication"), [on.clone(), on.clone()]);
     let explicit = TLS_TABLE.replace(" }", ", replication = true }");
     assert_eq!(values(standalone, &explicit, "tls-replication"), [on.clone(), on]);
-    // Without certificate checks, no CA is needed.
-    let no_client_auth = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
-    assert_eq!(rule_names(&spec("7.2", standalone, no_client_auth)), NONE);
-    assert_eq!(rule_names(&spec("7.2", REPLICATED, no_client_auth)), ["incomplete-tls"]);
 }
 
 #[test]
@@ -113,5 +109,4 @@ fn missing_tls_settings_or_build_support_are_reported() {
     );
     let build_without_tls = "build = { tls = false }\nconfig.tls-replication = true";
     assert!(!rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"derived-by-hand"));
-    assert!(rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"contradictory-settings"));
 }

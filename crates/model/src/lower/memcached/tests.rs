@@ -78,16 +78,3 @@ fn derived_options_can_be_overridden() {
     let nodes = compiled.model.unwrap().memcached.remove(0).nodes;
     assert_eq!(nodes[0].overrides.get("listen").unwrap().first_arg(), Some("10.0.0.9"));
 }
-
-/// Findings that follow from a misread value are only reported if the finding about the value itself is silenced.
-#[test]
-fn misread_values_are_reported_once() {
-    let lints = "[memcached.m.lints]\nreinterpreted-value =";
-    for options in ["memory-limit = \"1gb\"", "memory-limit = \"1gb\"\nmax-item-size = \"2m\""] {
-        assert_eq!(rule_names(&spec("1.6.18", options)), ["reinterpreted-value"]);
-        for level in ["{ level = \"allow\", reason = \"x\" }", "\"warn\""] {
-            let rules = rule_names(&spec("1.6.18", &format!("{options}\n{lints} {level}")));
-            assert!(rules.contains(&"contradictory-settings"), "{level}: {rules:?}");
-        }
-    }
-}

@@ -1,6 +1,6 @@
 //! A deployment of Redis or Valkey.
 
-use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{Spanned, closest_match};
 use cachewright_servers::catalog::VersionRange;
 
 use super::common::{
@@ -188,7 +188,7 @@ impl Decode for SentinelTable {
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
         let is_record_field = |name: &str| {
-            let suggestion = cachewright_diagnostic::closest_match(name, record_keys());
+            let suggestion = closest_match(name, record_keys());
             is_key(name) || suggestion.is_some_and(|suggestion| table.get(suggestion).is_none())
         };
         let split = |record_fields: bool| {

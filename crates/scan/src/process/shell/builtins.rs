@@ -16,6 +16,7 @@ impl Interpreter<'_, '_> {
             for word in assignments {
                 self.assign(word);
             }
+            // With a command substitution, the status is that of its command.
             if !assignments
                 .iter()
                 .flat_map(|word| &word.parts)

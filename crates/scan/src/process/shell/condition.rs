@@ -9,7 +9,13 @@ use super::word::Word;
 
 pub(super) fn any(statuses: impl Iterator<Item = Status>) -> Status {
     let statuses: Vec<Status> = statuses.collect();
-    if statuses.contains(&Some(true)) { Some(true) } else { (!statuses.contains(&None)).then_some(false) }
+    if statuses.contains(&Some(true)) {
+        Some(true)
+    } else if statuses.contains(&None) {
+        None
+    } else {
+        Some(false)
+    }
 }
 
 fn not(status: Status) -> Status {
@@ -23,6 +29,7 @@ fn find_operator(tokens: &[&str], operators: &[&str]) -> Option<usize> {
         depth += i32::from(*token == ")") - i32::from(*token == "(");
         depth == 0 && operators.contains(token)
     });
+    // An operator at the start has no left operand, like the `-` in `-1`.
     position.filter(|position| *position > 0)
 }
 
@@ -34,10 +41,13 @@ impl Interpreter<'_, '_> {
             "" => not(self.is_nonempty(subject)),
             // A loop could guess a secret character by character.
             text if text.contains(['*', '?']) && subject.has(Provenance::Confidential) => None,
-            text => subject
-                .known()
-                .filter(|subject| self.spend(subject.len() * text.len()))
-                .map(|subject| pattern.matches(subject)),
+            text => {
+                let subject = subject.known()?;
+                if !self.spend(subject.len() * text.len()) {
+                    return None;
+                }
+                Some(pattern.matches(subject))
+            }
         }
     }
 
@@ -115,7 +125,9 @@ impl Interpreter<'_, '_> {
 
     /// Evaluates `+ - * / %`. An expression that assigns makes its variables unknown.
     pub(super) fn arithmetic(&mut self, expression: &MappedText) -> Option<MappedText> {
-        self.spend_on_splitting(expression.len()).then_some(())?;
+        if !self.spend_on_splitting(expression.len()) {
+            return None;
+        }
         let chunks = expression
             .as_bytes()
             .chunk_by(|a, b| is_name_char(char::from(*a)) && is_name_char(char::from(*b)));
@@ -150,6 +162,7 @@ impl Interpreter<'_, '_> {
             }
             (["(", inner @ .., ")"], _) => part(inner),
             (["-", operand @ ..], _) => part(operand)?.checked_neg(),
+            // An unset or empty variable counts as 0.
             ([""], _) => Some(0),
             ([number], _) => i64::from_str_radix(number, if number.starts_with('0') { 8 } else { 10 }).ok(),
             _ => None,

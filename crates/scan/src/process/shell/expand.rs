@@ -63,7 +63,10 @@ impl Interpreter<'_, '_> {
                         if !content.is_empty() || !chunk.trim().is_empty() {
                             field.get_or_insert_default().push(&text.slice_ref(content));
                         }
-                        fields.extend(field.take_if(|_| content.len() < chunk.len()));
+                        let ends_with_separator = content.len() < chunk.len();
+                        if ends_with_separator {
+                            fields.extend(field.take());
+                        }
                     }
                 }
                 Piece::Expanded(_) | Piece::Break => fields.extend(field.take()),
@@ -142,8 +145,10 @@ impl Interpreter<'_, '_> {
             .map(|is_nonempty| is_nonempty || !operator.starts_with(':') && !values.is_empty());
         let as_operand = |shell: &mut Self| {
             let split = |piece| if let Piece::Literal(text) = piece { Piece::Expanded(text) } else { piece };
-            let empty = to_pieces(vec![name.with_text("")], is_quoted);
-            empty.into_iter().chain(shell.pieces(operand).into_iter().map(split)).collect()
+            // `"${a:-}"` is an argument even though its operand has no parts.
+            let mut pieces = to_pieces(vec![name.with_text("")], is_quoted);
+            pieces.extend(shell.pieces(operand).into_iter().map(split));
+            pieces
         };
         let is_provided_later = values.is_empty()
             && self.initial_env.is_incomplete
@@ -159,11 +164,9 @@ impl Interpreter<'_, '_> {
             }
             ("-" | ":-" | "=" | ":=" | "+" | ":+", None) => {
                 let other = self.expand_string(operand);
-                values = vec![self.join_values(
-                    name,
-                    Some(&other),
-                    Some(&value).filter(|_| !operator.ends_with('+')),
-                )];
+                // `${a:+b}` is either `b` or nothing, never the value of `a`.
+                let own = if operator.ends_with('+') { None } else { Some(&value) };
+                values = vec![self.join_values(name, Some(&other), own)];
             }
             (":", _) if selector == "@" => values = vec![self.any_arguments()],
             _ => {
@@ -190,7 +193,9 @@ impl Interpreter<'_, '_> {
             _ => parameter.name.clone(),
         };
         let (variable, position) = match (name.known()?, index) {
-            ("?", _) => return (self.state.status == Some(true)).then(|| vec![self.text("0")]),
+            ("?", _) if self.state.status == Some(true) => return Some(vec![self.text("0")]),
+            // We only track whether a command failed, not its exit code.
+            ("?", _) => return None,
             ("@" | "*" | "#", _) => ("@", None),
             (name, Some(index)) if matches!(index.as_str(), "@" | "*") => (name, None),
             (name, Some(index)) => (name, Some(self.arithmetic(index)?.parse::<isize>().ok()?)),
@@ -221,7 +226,10 @@ impl Interpreter<'_, '_> {
         if name.as_str() == "#" || parameter.prefix == Some("#") {
             let length =
                 if position.is_some() { join_words(&values, "").known()?.len() } else { values.len() };
-            return first_list.is_none().then(|| vec![self.text(length.to_string())]);
+            if first_list.is_some() {
+                return None;
+            }
+            return Some(vec![self.text(length.to_string())]);
         }
         Some(values)
     }
@@ -235,8 +243,10 @@ impl Interpreter<'_, '_> {
             _ if value.has(Provenance::Confidential) => None,
             "#" | "##" | "%" | "%%" => {
                 let pattern = self.expand_pattern(&parameter.operand)?;
-                self.spend(text.len().saturating_pow(2).saturating_mul(pattern.as_str().len()))
-                    .then_some(())?;
+                // The pattern is matched against every prefix or suffix.
+                if !self.spend(text.len().saturating_pow(2).saturating_mul(pattern.as_str().len())) {
+                    return None;
+                }
                 let splits = (0..=text.len()).filter_map(|index| text.split_at_checked(index));
                 let splits = splits.map(|(a, b)| if operator.starts_with('#') { (a, b) } else { (b, a) });
                 let mut kept = splits.filter(|(removed, _)| pattern.matches(removed)).map(|(_, kept)| kept);
@@ -253,7 +263,9 @@ impl Interpreter<'_, '_> {
                 let from = from
                     .known()
                     .filter(|from| !from.is_empty() && !from.contains(['*', '?', '[', '#', '%']))?;
-                self.spend(text.len().saturating_mul(to.heap_size() + STEP)).then_some(())?;
+                if !self.spend(text.len().saturating_mul(to.heap_size() + STEP)) {
+                    return None;
+                }
                 let kept = text.splitn(if operator == "/" { 2 } else { usize::MAX }, from);
                 Some(kept.flat_map(|kept| [to.clone(), value.slice_ref(kept)]).skip(1).collect())
             }

@@ -86,7 +86,10 @@ impl Interpreter<'_, '_> {
             self.binding("PWD").values.first()?.clone()
         };
         let (dir, name) = (dir.known()?, name.known()?);
-        (dir.len() + name.len() <= MAX_PATH_BYTES).then(|| normalize(&Path::new(dir).join(name)))
+        if dir.len() + name.len() > MAX_PATH_BYTES {
+            return None;
+        }
+        Some(normalize(&Path::new(dir).join(name)))
     }
 
     /// Resolves a path that is written to. If it is unknown, any file in its known directory may change.
@@ -120,7 +123,10 @@ impl Interpreter<'_, '_> {
                 _ => MappedText::unknown(printable(name).map_or("file", base_name), name.span()).into(),
             },
         };
-        self.spend(content.text.heap_size()).then_some(content)
+        if !self.spend(content.text.heap_size()) {
+            return None;
+        }
+        Some(content)
     }
 
     pub(super) fn store(&mut self, path: &Path, entry: FileEntry) {
@@ -196,10 +202,15 @@ impl Interpreter<'_, '_> {
                     self.stdin = Some(MappedText::from_iter([target, self.text("\n")]).into());
                 }
                 (None | Some(0), "<&") => self.stdin = Some(self.any_value("input").into()),
-                (Some(2), _) => self.stderr = self.stdout.clone().filter(|_| target.as_str() == "1"),
+                (Some(2), _) if target.as_str() == "1" => self.stderr.clone_from(&self.stdout),
+                (Some(2), _) => self.stderr = None,
                 (None | Some(1), ">&") if target.as_str() == "2" => self.stdout.clone_from(&self.stderr),
                 _ if target.as_str() == "/dev/stdout" => {}
-                (None | Some(1), ">&") => self.stdout = self.stdout.take().filter(|_| target.as_str() == "1"),
+                (None | Some(1), ">&") => {
+                    if target.as_str() != "1" {
+                        self.stdout = None;
+                    }
+                }
                 (None | Some(1), ">" | ">|" | "&>") => self.stdout = self.create(&target, false),
                 (None | Some(1), ">>" | "&>>") => self.stdout = self.create(&target, true),
                 _ => self.open_descriptor(redirect),
@@ -302,7 +313,10 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn test_file(&mut self, operator: &str, name: &MappedText) -> Status {
-        let path = self.resolve(name).filter(|_| matches!(operator, "-e" | "-f" | "-r" | "-s" | "-d"))?;
+        let path = self.resolve(name)?;
+        if !matches!(operator, "-e" | "-f" | "-r" | "-s" | "-d") {
+            return None;
+        }
         if name.is_empty() || self.state.deleted.contains(&path) {
             return Some(false);
         }
@@ -311,10 +325,15 @@ impl Interpreter<'_, '_> {
         }
         match read(&self.state.files, &path, FileKind::ServerConfig, self.loader) {
             Ok(content) if !content.text.is_empty() => {
-                self.spend(content.text.len()).then_some(operator != "-d")
+                if !self.spend(content.text.len()) {
+                    return None;
+                }
+                Some(operator != "-d")
             }
-            Ok(_) => matches!(self.state.files.lookup(&path).ok()?.value, FileEntry::File(_))
-                .then_some(!matches!(operator, "-d" | "-s")),
+            Ok(_) => match self.state.files.lookup(&path).ok()?.value {
+                FileEntry::File(_) => Some(!matches!(operator, "-d" | "-s")),
+                _ => None,
+            },
             Err(LookupError::Missing) => Some(false),
             // A password that is mounted is taken to be there.
             Err(LookupError::Unreadable(..)) if operator != "-d" && FACTS.password_files.contains(name) => {
@@ -325,12 +344,12 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn glob(&mut self, pattern: MappedText) -> Vec<MappedText> {
+        let Some(path) = self.resolve(&pattern) else { return vec![pattern] };
         // `--bind *` and `~*` are not meant to match files.
-        let path =
-            self.resolve(&pattern).filter(|_| pattern.contains(['/', '.']) && is_simple_pattern(&pattern));
-        let Some(path) = path.filter(|_| self.spend(self.state.files.clone_size())) else {
+        let looks_like_path = pattern.contains(['/', '.']);
+        if !looks_like_path || !is_simple_pattern(&pattern) || !self.spend(self.state.files.clone_size()) {
             return vec![pattern];
-        };
+        }
         let dir = &pattern[..pattern.len() - base_name(&pattern).len()];
         match self.state.files.glob(&path, self.loader) {
             Ok(paths) if !paths.is_empty() && self.spend_on_splitting(paths.len()) => paths
@@ -352,7 +371,8 @@ impl Interpreter<'_, '_> {
             match arg.as_str() {
                 "-t" => dir = rest.next(),
                 "-m" | "-o" | "-g" => _ = rest.next(),
-                _ => sources.extend((!arg.starts_with('-')).then_some(arg)),
+                option if option.starts_with('-') => {}
+                _ => sources.push(arg),
             }
         }
         let target = dir.or_else(|| sources.pop())?;
@@ -360,7 +380,9 @@ impl Interpreter<'_, '_> {
         let is_into =
             dir.is_some() || sources.len() > 1 || target.ends_with(['/', '.']) || self.is_directory(&to);
         for source in sources {
-            self.spend(self.state.files.clone_size()).then_some(())?;
+            if !self.spend(self.state.files.clone_size()) {
+                return None;
+            }
             let Some(from) = self.resolve(source) else {
                 self.edit(target, "this command");
                 continue;

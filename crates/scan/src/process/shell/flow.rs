@@ -145,6 +145,7 @@ impl Interpreter<'_, '_> {
             self.expand_words(header);
             return self.repeat(body, |_| None);
         };
+        // The header is `NAME in WORDS`. Without `in`, the loop is over the positional parameters.
         let items: Vec<MappedText> = match header.get(2..) {
             Some(words) => self.expand_words(words),
             None => self.values("@"),
@@ -155,6 +156,7 @@ impl Interpreter<'_, '_> {
             if is_known {
                 self.catch(Jump::Continue, |shell| shell.block(body));
             } else {
+                // An unknown item may stand for any number of words.
                 self.repeat(body, |_| None);
             }
         }
@@ -168,7 +170,9 @@ impl Interpreter<'_, '_> {
                 let (start, widenings) = (shell.fork(), shell.notes.widenings);
                 shell.state.status = test(shell);
                 let finished = shell.assume(true);
-                shell.jumps.extend(finished.is_reachable.then_some((Jump::Break, finished)));
+                if finished.is_reachable {
+                    shell.jumps.push((Jump::Break, finished));
+                }
                 shell.catch(Jump::Continue, |shell| shell.block(body));
                 rounds += 1;
                 let is_exact = shell.jumps.len() == first_jump

@@ -8,7 +8,7 @@ use cachewright_model::{Unknown, UnknownScope, is_loopback};
 
 use super::facts::{FACTS, Wrapper};
 use super::join::scope_of;
-use super::lexer::Lexer;
+use super::parser::Parser;
 use super::rendered::is_container_script;
 use super::state::{Binding, Call, Interpreter, STEP, Status, add_unknowns};
 use super::text::{base_name, has_flag, printable, quoted, strs, words};
@@ -31,7 +31,8 @@ impl Interpreter<'_, '_> {
         }
         // An init container may have copied a known program into a volume.
         let is_known = wrapper.is_some() || FACTS.editors.contains(name);
-        let script = self.read_script(program, path.as_deref().filter(|_| !is_known));
+        let script_path = if is_known { None } else { path.as_deref() };
+        let script = self.read_script(program, script_path);
         if let Ok(script) = &script
             && let Some(dialect) = interpreter_of(script, (self.is_target)(program))
         {
@@ -159,10 +160,12 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn evaluate(&mut self, script: &MappedText) -> Status {
-        self.spend(script.len().saturating_mul(PARSE_WORK_PER_BYTE)).then_some(())?;
+        if !self.spend(script.len().saturating_mul(PARSE_WORK_PER_BYTE)) {
+            return None;
+        }
         // Git on Windows checks scripts out with CRLF.
         let lines: MappedText = script.split('\r').map(|line| script.slice_ref(line)).collect();
-        let Some(block) = Lexer::new(&lines, 0).script() else {
+        let Some(block) = Parser::new(&lines, 0).script() else {
             return self.unknown_script(
                 "cannot parse this script: its syntax is invalid, unsupported or nested beyond the limit",
             );
@@ -181,7 +184,10 @@ impl Interpreter<'_, '_> {
             args = rest.get(usize::from(has_value)..)?;
         }
         let command = args.get(wrapper.operands..)?;
-        if let Some(program) = command.first().filter(|_| self.depth == 1) {
+        // Outside a script, no command has set the span, so it would stay at the wrapper.
+        if self.depth == 1
+            && let Some(program) = command.first()
+        {
             self.span = program.span();
         }
         let status = self.run(command);
@@ -325,6 +331,7 @@ fn interpreter_of(script: &str, is_target: bool) -> Option<&str> {
         Some(rest) => {
             rest.lines().next()?.split_whitespace().map(base_name).find(|name| SHELLS.contains(name))
         }
-        None => (!is_target).then_some("sh"),
+        None if is_target => None,
+        None => Some("sh"),
     }
 }

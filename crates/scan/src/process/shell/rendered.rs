@@ -67,9 +67,10 @@ impl Interpreter<'_, '_> {
         if !acl.is_empty() {
             self.store(Path::new(variable("users")), FileEntry::File(acl));
         }
-        let args = [variable("program"), &working]
-            .into_iter()
-            .chain((variable("kind") == "sentinel").then_some("--sentinel"));
-        Some(self.start_target(&args.map(|arg| dir.with_text(arg)).collect::<Vec<_>>()))
+        let mut args = vec![dir.with_text(variable("program")), dir.with_text(working)];
+        if variable("kind") == "sentinel" {
+            args.push(dir.with_text("--sentinel"));
+        }
+        Some(self.start_target(&args))
     }
 }

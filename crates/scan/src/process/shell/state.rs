@@ -188,7 +188,13 @@ impl<'a, 'files> Interpreter<'a, 'files> {
     pub(super) fn is_nonempty(&self, text: &MappedText) -> Status {
         let is_certain =
             |part: MappedText| part.known().is_some() || !self.notes.maybe_empty.contains(&part.span());
-        (text.is_empty() || text.parts().any(is_certain)).then_some(!text.is_empty())
+        if text.is_empty() {
+            Some(false)
+        } else if text.parts().any(is_certain) {
+            Some(true)
+        } else {
+            None
+        }
     }
 
     pub(super) fn binding(&mut self, name: &str) -> Binding {
@@ -252,9 +258,9 @@ impl<'a, 'files> Interpreter<'a, 'files> {
         let mut env = self.initial_env.clone();
         env.unread_source = self.state.scope.unread_source;
         for (name, binding) in &self.state.scope.variables {
-            match binding.values.first().filter(|_| binding.is_exported) {
-                Some(value) => env.set(name, value.clone(), None),
-                None => _ = env.variables.remove(&**name),
+            match binding.values.first() {
+                Some(value) if binding.is_exported => env.set(name, value.clone(), None),
+                _ => _ = env.variables.remove(&**name),
             }
         }
         let working_dir =

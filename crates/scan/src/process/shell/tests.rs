@@ -3,6 +3,9 @@ use std::path::Path;
 
 use cachewright_model::spec::MemoryFiles;
 
+use super::parser::Parser;
+use super::syntax::{Command, CommandKind, Pipeline};
+use super::word::Word;
 use super::*;
 use crate::FileKind;
 use crate::process::FileEntry;
@@ -41,7 +44,7 @@ fn follow(shell: &str, script: &str) -> (Trace, String) {
 }
 
 fn cases(name: &str) -> Vec<String> {
-    let path = format!("{}/../../tests/data/shell/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/tests/data/shell/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     std::fs::read_to_string(path).unwrap().split("\n\n").map(str::to_owned).collect()
 }
 
@@ -49,7 +52,7 @@ fn cases(name: &str) -> Vec<String> {
 #[test]
 #[ignore = "needs bash and dash"]
 fn agrees_with_real_shells() {
-    let bin = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/shell:/usr/bin:/bin");
+    let bin = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/shell:/usr/bin:/bin");
     let mut differences = Vec::new();
     for (shell, file) in [("dash", "posix"), ("bash", "posix"), ("bash", "bash")] {
         for script in cases(file) {
@@ -71,7 +74,9 @@ fn only_what_may_differ_is_unknown() {
     for case in cases("unknown") {
         let (script, expected) = case.split_once("\n=>").unwrap();
         let (_, actual) = follow("bash", script);
-        differences.extend((actual.trim() != expected.trim()).then(|| format!("{case}\nbut: {actual}")));
+        if actual.trim() != expected.trim() {
+            differences.push(format!("{case}\nbut: {actual}"));
+        }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
 }
@@ -97,6 +102,102 @@ fn splits_words_like_compose() {
     let line = MappedText::derived(r#"a "b\nc" '\n' d\ e "" # $(f g) `h i` j"#, Span::default());
     let expected = ["a", "b\nc", r"\n", "d e", "", "#", "$(f g)", "`h i`", "j"];
     assert_eq!(text::strs(&split_words(&line).unwrap()), expected);
+}
+
+fn parse(script: &str) -> Option<Vec<Pipeline>> {
+    let files = MemoryFiles::new(&[]);
+    Parser::new(&Loader::new(&files).add(Path::new("script"), script).text, 0).script()
+}
+
+/// Shows the structure of a block, with the text at the span of each simple command and header.
+fn show_block(script: &str, block: &[Pipeline]) -> String {
+    let show_pipeline = |pipeline: &Pipeline| {
+        let operator = match pipeline.runs_if {
+            Some(true) => "&& ",
+            Some(false) => "|| ",
+            None => "",
+        };
+        let not = if pipeline.is_negated { "! " } else { "" };
+        let stages: Vec<_> = pipeline.stages.iter().map(|stage| show_command(script, stage)).collect();
+        let background = if pipeline.is_background { " &" } else { "" };
+        format!("{operator}{not}{}{background}", stages.join(" | "))
+    };
+    format!("[{}]", block.iter().map(show_pipeline).collect::<Vec<_>>().join(", "))
+}
+
+fn show_command(script: &str, command: &Command) -> String {
+    let show = |block: &[Pipeline]| show_block(script, block);
+    let text = &script[command.span.range()];
+    let mut output = match &command.kind {
+        CommandKind::Simple(_) => return text.to_owned(),
+        CommandKind::Group(body) => format!("group{}", show(body)),
+        CommandKind::Subshell(body) => format!("subshell{}", show(body)),
+        CommandKind::If(arms) => {
+            let arms: String =
+                arms.iter().flat_map(|(condition, body)| [show(condition), show(body)]).collect();
+            format!("if{arms}")
+        }
+        CommandKind::Case(_, arms) => {
+            let mut output = format!("case({text})");
+            for (patterns, body) in arms {
+                let patterns: Vec<_> = patterns.iter().filter_map(Word::unquoted).collect();
+                write!(output, " {}{}", patterns.join("|"), show(body)).unwrap();
+            }
+            output
+        }
+        CommandKind::For(_, body) => format!("for({text}){}", show(body)),
+        CommandKind::While { condition, runs_if, body } => {
+            format!("while({runs_if}){}{}", show(condition), show(body))
+        }
+        CommandKind::Function(name, body) => format!("function({name}) {}", show_command(script, body)),
+    };
+    output.extend(command.redirects.iter().map(|redirect| redirect.operator));
+    output
+}
+
+#[test]
+fn parses_the_grammar() {
+    for (script, expected) in [
+        ("a | b &&\n! c || d & e # f", "[a | b, && ! c, || d &, e]"),
+        ("2>&1 echo fi {; [[ a && b ]]; ((i++))", "[2>&1 echo fi {, [[ a && b ]], ((i++))]"),
+        ("! { a; (b) } >f", "[! group[a, subshell[b]]>]"),
+        ("if a; then\\\n b; elif c\nthen d; else e; fi", "[if[a][b][c][d][][e]]"),
+        ("until a; do b; done <<E |\ndone\nE\nc", "[while(false)[a][b]<< | c]"),
+        ("for x in a do; do b; done; for y\ndo c; done", "[for(x in a do)[b], for(y)[c]]"),
+        ("case x in (a|done) b;; c) ;; *) d\nesac", "[case(x in) a|done[b] c[] *[d]]"),
+        ("a $(case x in y) b;; esac) c", "[a $(case x in y) b;; esac) c]"),
+        ("f()\n{ a; } >g; function h (b)", "[function(f) group[a]>, function(h) subshell[b]]"),
+    ] {
+        assert_eq!(show_block(script, &parse(script).unwrap()), expected);
+    }
+}
+
+#[test]
+fn rejects_invalid_and_unsupported_syntax() {
+    let invalid =
+        ["a &&", "; a", "a;;", "a )", "fi", "{ a }", "(a) b", "a | ! b", "a b() { c; }", "if a; then fi"];
+    let unsupported = ["a |& b", "case x in a) b;& esac", "select x in a; do b; done"];
+    for script in invalid.into_iter().chain(unsupported) {
+        assert!(parse(script).is_none(), "{script}");
+    }
+}
+
+#[test]
+fn nesting_is_limited() {
+    for (open, close) in [
+        ("$( ", ")"),
+        ("( ", " )"),
+        ("{ ", "; }"),
+        ("${a:-", "}"),
+        ("${a[", "]}"),
+        ("f() { ", "; }"),
+        ("if ", "; then a; fi"),
+        ("case a in a) ", "\nesac"),
+    ] {
+        let nest = |depth| format!("{}a{}", open.repeat(depth), close.repeat(depth));
+        assert!(parse(&nest(20)).is_some(), "{open}");
+        assert!(parse(&nest(5000)).is_none(), "{open}");
+    }
 }
 
 #[test]

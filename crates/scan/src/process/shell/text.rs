@@ -137,13 +137,16 @@ pub(super) fn substitute(
     for line in input.split_inclusive('\n') {
         // An unknown value may match, unless it was put into a line of a template.
         if line.starts_with('$') {
-            input.slice(start..start + 1).known().filter(|_| spend(STEP))?;
+            let is_placeholder = input.slice(start..start + 1).known().is_none();
+            if is_placeholder || !spend(STEP) {
+                return None;
+            }
         }
         for found in regex.find_iter(line.trim_end_matches('\n').as_bytes()).take(limit) {
-            input
-                .slice_ref(line.get(found.range())?)
-                .known()
-                .filter(|_| spend(STEP + line.len() + replacement.heap_size()))?;
+            let matched = input.slice_ref(line.get(found.range())?);
+            if matched.known().is_none() || !spend(STEP + line.len() + replacement.heap_size()) {
+                return None;
+            }
             output.push(&input.slice(copied..start + found.start()));
             output.push(&replacement);
             copied = start + found.end();

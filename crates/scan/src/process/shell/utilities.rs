@@ -79,15 +79,19 @@ impl Interpreter<'_, '_> {
             ("seq", [first @ .., last]) if first.len() <= 1 => {
                 let (first, last): (u32, u32) =
                     (first.first().unwrap_or(&"1").parse().ok()?, last.parse().ok()?);
-                let lines = (first..=last).map(|number| number.to_string() + "\n");
-                return (last.saturating_sub(first) < MAX_SEQUENCE)
-                    .then(|| join_words(args, " ").with_text(lines.collect::<String>()));
+                if last.saturating_sub(first) >= MAX_SEQUENCE {
+                    return None;
+                }
+                let lines: String = (first..=last).map(|number| number.to_string() + "\n").collect();
+                return Some(join_words(args, " ").with_text(lines));
             }
             (_, words) => {
                 let input = self.stdin.clone().filter(|input| input.unknowns.is_empty())?.text;
                 let is_public = args.iter().all(|arg| text::printable(arg).is_some());
-                return (is_public && self.spend_on_splitting(input.len()))
-                    .then(|| text::filter(name, words, &input))?;
+                if !is_public || !self.spend_on_splitting(input.len()) {
+                    return None;
+                }
+                return text::filter(name, words, &input);
             }
         };
         Some([line, self.text("\n")].into_iter().collect())
@@ -133,7 +137,9 @@ impl Interpreter<'_, '_> {
 
     fn printf(&mut self, args: &[MappedText]) -> Option<MappedText> {
         let (format, mut values) = args.split_first()?;
-        self.spend_on_splitting(format.len().saturating_mul(args.len())).then_some(())?;
+        if !self.spend_on_splitting(format.len().saturating_mul(args.len())) {
+            return None;
+        }
         let (format, mut output) = (unescape(format), self.text(""));
         loop {
             let (mut rest, unused) = (format.as_str(), values.len());
@@ -147,6 +153,7 @@ impl Interpreter<'_, '_> {
                 rest = &after[1..];
             }
             output.push(&format.slice_ref(rest));
+            // `printf` repeats its format for the remaining values, unless the format takes none.
             if values.is_empty() || values.len() == unused {
                 return Some(output);
             }
@@ -219,11 +226,10 @@ impl Interpreter<'_, '_> {
         }
         let mut content = self.capture(|shell| _ = shell.cat(&files));
         for script in &scripts {
-            match text::substitute(&content.text, script, &mut |work| self.spend(work))
-                .filter(|_| options.is_empty())
-            {
-                Some(text) => content.text = text,
-                None => add_unknowns(
+            match text::substitute(&content.text, script, &mut |work| self.spend(work)) {
+                Some(text) if options.is_empty() => content.text = text,
+                // Options such as `-n` and `-E` change what the script means.
+                _ => add_unknowns(
                     &mut content.unknowns,
                     [Unknown::new(UnknownScope::AnyLine, self.span, "`sed` changes its configuration")],
                 ),

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{MappedText, Span};
 use cachewright_servers::text::shell::is_name_char;
 
-use super::lexer::Lexer;
+use super::parser::Parser;
 use super::syntax::Block;
 
 pub(super) const WORD_END: &str = " \t\n;&|()<>";
@@ -66,7 +66,7 @@ impl Word {
     }
 }
 
-impl Lexer<'_> {
+impl Parser<'_> {
     /// A whole word, which is not empty.
     pub(super) fn argument(&mut self) -> Option<Word> {
         let start = self.position;
@@ -78,10 +78,10 @@ impl Lexer<'_> {
                 if word.unquoted().is_some_and(|text| text.ends_with('=')) && self.eat(&["("]).is_some() {
                     word.parts.push((self.nested(Self::array)?, false));
                 }
-                return (self.position > start).then_some(word);
+                return if self.position > start { Some(word) } else { None };
             }
         };
-        Some(Word { parts: vec![(part, true)], span: self.source.slice(start..self.position).span() })
+        Some(Word { parts: vec![(part, true)], span: self.span(start..self.position) })
     }
 
     /// Reads up to one of the characters in `end`.
@@ -100,28 +100,29 @@ impl Lexer<'_> {
                     self.eat(&["'"])?;
                 }
                 '"' if quoting != Quoting::Heredoc => {
+                    // `""` needs a part, because it is an argument even though it is empty.
                     if self.rest().starts_with('"') {
                         parts.push((Part::Literal(text.with_text("")), true));
                     }
-                    parts.extend(self.nested(|lexer| lexer.word("\"", Quoting::Double))?.parts);
+                    parts.extend(self.nested(|parser| parser.word("\"", Quoting::Double))?.parts);
                     self.eat(&["\""])?;
                 }
                 '`' => {
                     let script = self.until("`", &["\\`", "\\$", "\\\\"])?;
-                    let block = self.nested(|lexer| Lexer::new(&script, lexer.depth).script())?;
+                    let block = self.nested(|parser| Parser::new(&script, parser.depth).script())?;
                     parts.push((Part::Output(block), is_quoted));
                 }
                 '$' if !is_quoted && self.eat(&["'"]).is_some() => {
                     parts.push((Part::Literal(super::text::unescape(&self.until("'", &["\\'"])?)), true));
                 }
-                '$' => parts.push((self.nested(|lexer| lexer.expansion(text, is_quoted))?, is_quoted)),
+                '$' => parts.push((self.nested(|parser| parser.expansion(text, is_quoted))?, is_quoted)),
                 _ => {
                     text.push(&self.take_while(|c| !end.contains(c) && !"\\'\"`$".contains(c)));
                     parts.push((Part::Literal(text), is_quoted));
                 }
             }
         }
-        Some(Word { parts, span: self.source.slice(start..self.position).span() })
+        Some(Word { parts, span: self.span(start..self.position) })
     }
 
     /// Reads past `end`, and removes the backslash from `escapes`.
@@ -156,6 +157,7 @@ impl Lexer<'_> {
     }
 
     fn braced_parameter(&mut self, is_quoted: bool) -> Option<Parameter> {
+        // In `${#}` and `${!}`, the sign is the name.
         let prefix = if self.rest().get(1..2) == Some("}") { None } else { self.eat(&["#", "!"]) };
         let name = Some(self.name()).filter(|name| !name.is_empty())?;
         let mut parameter = Parameter { prefix, name, ..Parameter::default() };
@@ -175,11 +177,14 @@ impl Lexer<'_> {
         if self.eat(&["/"]).is_some() {
             parameter.replacement = self.word("}", Quoting::None)?;
         }
-        self.eat(&["}"]).map(|_| parameter)
+        self.eat(&["}"])?;
+        Some(parameter)
     }
 
     fn substitution(&mut self) -> Option<Block> {
-        self.nested(Self::commands).filter(|_| self.eat(&[")"]).is_some())
+        let block = self.nested(Self::block)?;
+        self.expect_operator(")")?;
+        Some(block)
     }
 
     fn arithmetic(&mut self) -> Option<Part> {

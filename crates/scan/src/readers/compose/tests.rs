@@ -2,13 +2,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cachewright_diagnostic::Provenance;
+use cachewright_diagnostic::{Provenance, Span};
 
 use super::*;
 use crate::process::{Container, FileEntry};
 use crate::{RepositoryFiles, Stack};
 
-const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/compose");
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/compose");
 
 struct Directory<'a>(&'a str);
 
@@ -68,7 +68,7 @@ fn facts(container: &Container) -> Vec<String> {
 }
 
 fn load_with_override(path: &Path, loader: &mut Loader<'_>) -> Vec<InputFile> {
-    let file = loader.load(path, FileKind::Manifest, cachewright_diagnostic::Span::default()).unwrap();
+    let file = loader.load(path, FileKind::Manifest, Span::default()).unwrap();
     [Some(file.clone()), load_override_file(&file, loader)].into_iter().flatten().collect()
 }
 

@@ -1,0 +1,7 @@
+//! Diagnostics as users see them.
+
+// Clippy's exceptions for tests do not cover their helpers.
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+#![allow(clippy::format_push_string, clippy::format_collect)]
+
+mod report;

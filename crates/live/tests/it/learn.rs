@@ -1,0 +1,93 @@
+//! Learns the facts about a version from a real server binary.
+
+use cachewright_live::learn::{facts_file, learn_from_binary};
+use cachewright_servers::catalog::{
+    Catalog, ConfigGetVisibility, DirectiveFacts, FactChanges, LearnedFacts, NumericRange, ValueKind,
+    Version, acl, directive, directives,
+};
+use cachewright_test_servers::servers::Servers;
+
+/// The facts about a version that are removed from the catalog.
+struct RemovedFacts {
+    settings: FactChanges,
+    commands: FactChanges,
+}
+
+/// Whether error messages reveal everything about values of this kind.
+fn can_be_learned(kind: ValueKind) -> bool {
+    !matches!(kind, ValueKind::Text { .. } | ValueKind::Special(_) | ValueKind::Ignored)
+}
+
+impl RemovedFacts {
+    /// Removes some settings and commands, and changes the default and runtime support of others.
+    fn new(engine: cachewright_servers::catalog::Engine, version: Version) -> Self {
+        let known = directives(engine).iter().filter_map(|directive| directive.at(version));
+        let known = known.filter(|facts| {
+            can_be_learned(facts.kind)
+                && facts.shown == ConfigGetVisibility::Listed
+                && facts.needs.is_none()
+                && facts.aliases.is_empty()
+        });
+        let wrong = |facts: &DirectiveFacts| {
+            let fields = [("default", "forgotten".into()), ("runtime", (!facts.runtime).into())];
+            fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
+        };
+        let settings = known.enumerate().map(|(index, facts)| {
+            (facts.name.to_owned(), (index % 2 == 0 && !facts.protected).then(|| wrong(facts)))
+        });
+        let commands = acl::commands(engine).iter().filter(|command| command.at(version).is_some());
+        let commands = commands.step_by(3).map(|command| (command.name.to_owned(), None));
+        RemovedFacts { settings: settings.collect(), commands: commands.collect() }
+    }
+}
+
+/// Describes the numeric bounds or keywords that a `ValueKind` accepts. Omits units, which `learn` cannot detect.
+fn describe_accepted_values(kind: ValueKind) -> String {
+    let bounds = |what, numeric: NumericRange| format!("{what} {}..{}", numeric.min, numeric.max);
+    match kind {
+        ValueKind::Integer(numeric) => bounds("integer", numeric),
+        ValueKind::Memory(numeric) => bounds("memory", numeric),
+        ValueKind::Octal(numeric) => bounds("octal", numeric),
+        ValueKind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
+        ValueKind::Enum(words) | ValueKind::Flags(words) => {
+            let is_flags = matches!(kind, ValueKind::Flags(_));
+            format!("{is_flags} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+/// `learn` finds exactly the removed facts.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn removed_facts_are_learned_again() {
+    for server in Servers::redis_and_valkey().filter(|server| server.has_atomic_config_set()) {
+        let engine = server.catalog_engine();
+        let version = server.version.to_string().parse().unwrap();
+        let RemovedFacts { settings, commands } = RemovedFacts::new(engine, version);
+        let older = LearnedFacts { engine, version, settings: settings.clone(), commands: commands.clone() };
+        let (learned, _) =
+            learn_from_binary(&server.binary, &[], Some(Catalog::with_learned(&older).unwrap())).unwrap();
+        println!("{server}\n{}", facts_file(&learned));
+
+        assert_eq!(learned.version, version);
+        assert!(learned.settings.keys().eq(settings.keys()), "{server}");
+        assert!(learned.commands.keys().eq(commands.keys()), "{server}");
+        let again = Catalog::with_learned(&learned).unwrap();
+        for name in settings.keys() {
+            let [ours, learned] = [Catalog::from(engine), again].map(|catalog| {
+                let facts = directive(catalog, name).unwrap().at(version).unwrap();
+                (describe_accepted_values(facts.kind), facts.default, facts.runtime, facts.protected)
+            });
+            assert_eq!(learned, ours, "{server} {name}");
+        }
+        for name in commands.keys() {
+            let (command, sub) =
+                name.split_once('|').map_or((name.as_str(), None), |(name, sub)| (name, Some(sub)));
+            let categories = |catalog: Catalog| {
+                acl::command(catalog, command, sub).unwrap().at(version).unwrap().categories
+            };
+            assert_eq!(categories(again), categories(engine.into()), "{server} {name}");
+        }
+    }
+}

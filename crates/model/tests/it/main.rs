@@ -1,0 +1,12 @@
+//! Permissions and memory estimates against real servers.
+//!
+//! `scripts/test` downloads the servers and runs the ignored tests too.
+
+// Clippy's exceptions for tests do not cover their helpers.
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+#![allow(clippy::format_push_string, clippy::format_collect)]
+
+mod acl_conformance;
+mod acl_permissions;
+mod keyspace_data;
+mod sizing;

@@ -1,0 +1,45 @@
+//! Every example and every starter spec is valid.
+
+use cachewright_diagnostic::output::PrintOptions;
+use cachewright_lint::{Compiled, compile};
+use cachewright_model::spec::Date;
+use cachewright_test_fleets::spec_files::SpecFiles;
+use cachewright_test_servers::files::repo_path;
+
+const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
+
+fn compiled(path: &str) -> Compiled {
+    compile(&repo_path(path), &SpecFiles::default(), TODAY)
+}
+
+#[test]
+fn every_example_has_no_finding() {
+    for path in [
+        "examples/minimal.toml",
+        "examples/local/local.toml",
+        "examples/local/app.toml",
+        "examples/shop/staging.toml",
+        "examples/shop/production.toml",
+        "examples/platforms/hosts.toml",
+        "examples/platforms/compose.toml",
+        "examples/platforms/kubernetes.toml",
+        "examples/platforms/elasticache.toml",
+        "examples/platforms/redis-cloud.toml",
+        "examples/templates/shop.toml",
+        "templates/init/standalone.toml",
+        "templates/init/replicated.toml",
+        "templates/init/sentinel.toml",
+        "templates/init/cluster.toml",
+        "templates/init/memcached.toml",
+    ] {
+        let mut compiled = compiled(path);
+        compiled.check_custom_templates();
+        let text = cachewright_diagnostic::output::human::render(
+            &compiled.diagnostics,
+            &compiled.sources,
+            &PrintOptions::default(),
+        );
+        assert!(compiled.diagnostics.is_empty(), "{path}:\n{text}");
+        assert!(compiled.checked_model().is_some());
+    }
+}

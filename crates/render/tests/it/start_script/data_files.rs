@@ -1,0 +1,244 @@
+//! Data files: after any change in a roll-out, the server starts with all its keys, or start.sh refuses.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::Path;
+
+use cachewright_test_servers::launch::Launch;
+use cachewright_test_servers::port::Port;
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::{Engine, Server, Servers};
+use cachewright_test_servers::wait;
+
+use super::script::{StartScript, shells};
+use super::testbed::write;
+
+fn spec(engine: &str, version: &str, port: u16, config: &str) -> String {
+    // Started with a file, Redis 6.0 has no default save points.
+    let save = if version.starts_with("6.0") { "save = [\"3600 1\"]\n" } else { "" };
+    format!(
+        "format = 1\nname = \"test\"\n[hosts]\nhere = {{ address = \"127.0.0.1\" }}\n[{engine}.cache]\n\
+         version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"here\"]\nport = {port}\ndata-dir = \"DATA\"\n\
+         [{engine}.cache.config]\n{save}{config}\n"
+    )
+}
+
+/// A server that start.sh starts.
+struct Testbed {
+    server: &'static Server,
+    port: Port,
+    script: StartScript,
+}
+
+impl Testbed {
+    fn new(server: &'static Server) -> Self {
+        let port = Port::reserve();
+        let text = spec(server.engine.name(), &server.version.to_string(), port.number(), "");
+        Testbed { server, script: StartScript::new(&shells()[0], &text, "cache", "here"), port }
+    }
+
+    fn roll_out(&self, config: &str) {
+        let (engine, version) = (self.server.engine.name(), self.server.version.to_string());
+        self.script.roll_out(&spec(engine, &version, self.port.number(), config), "cache", "here");
+    }
+
+    fn start(&self) -> RunningServer {
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port.number());
+        self.server
+            .launch()
+            .via_script(self.script.rendered_dir.join("start.sh"))
+            .listening_at(socket)
+            .start()
+    }
+
+    /// Starts the server with the command that start.sh printed.
+    fn start_by_hand(&self, printed: &str) -> RunningServer {
+        let (_, command) = printed.split_once("-server ").expect("a command");
+        let (file, option) = command.split_once(" --").unwrap();
+        let (option, _) = option.split_once('\'').unwrap();
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.port.number());
+        let launch = self.server.launch().file(file).listening_at(socket);
+        format!("--{option}").split(' ').fold(launch, Launch::arg).start()
+    }
+
+    /// The output of `--check` while the server runs.
+    fn check(&self) -> String {
+        let output =
+            self.script.command(&["--check", self.server.binary.to_str().unwrap()]).output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(
+            output.status.success(),
+            printed.is_empty() || printed.contains("there is no AOF yet"),
+            "{printed}"
+        );
+        printed
+    }
+}
+
+fn wait_for_aof(instance: &RunningServer) {
+    wait::until("the AOF is there", || {
+        ["aof_rewrite_in_progress", "aof_rewrite_scheduled"]
+            .iter()
+            .all(|field| instance.info_field(field).as_deref() == Some("0"))
+    });
+}
+
+#[track_caller]
+fn assert_keys(instance: &RunningServer, count: i64) {
+    assert_eq!(instance.command(&["DBSIZE"]), redis::Value::Int(count), "{}", instance.server());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn keys_survive_changes_of_data_files() {
+    for (engine, version) in
+        [(Engine::Redis, "6.0"), (Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")]
+    {
+        let server = Servers::get(engine, version);
+        let testbed = Testbed::new(server);
+        let mut instance = testbed.start();
+        let fill = "for i = 1, 1000 do redis.call('SET', 'key' .. i, i) end";
+        instance.command(&["EVAL", fill, "0"]);
+
+        testbed.roll_out("appendonly = true");
+        instance.restart();
+        assert_keys(&instance, 1000);
+        instance.command(&["SET", "more", "1"]);
+        instance.crash();
+        instance.try_start_again().unwrap();
+        assert_keys(&instance, 1001);
+
+        let mut names = "dbfilename = \"a new.rdb\"\nappendfilename = \"new.aof\"\n".to_owned();
+        if version != "6.0" {
+            names += "appenddirname = \"new\"\n";
+        }
+        testbed.roll_out(&format!("appendonly = true\n{names}"));
+        instance.restart();
+        assert_keys(&instance, 1001);
+
+        // Writes after the last snapshot are only in the AOF, until the server saves when it stops.
+        instance.command(&["SET", "and more", "1"]);
+        testbed.roll_out(&names);
+        assert!(testbed.check().contains("is newer than the snapshot"));
+        instance.restart();
+        assert_keys(&instance, 1002);
+
+        // The old AOF still exists, and the server only writes snapshots.
+        instance.command(&["DEL", "more"]);
+        instance.command(&["SAVE"]);
+        testbed.roll_out(&format!("appendonly = true\n{names}"));
+        assert!(testbed.check().contains("the server ran without its AOF"));
+        instance.command(&["CONFIG", "SET", "appendonly", "yes"]);
+        wait_for_aof(&instance);
+        assert_eq!(testbed.check(), "");
+        instance.restart();
+        assert_keys(&instance, 1001);
+
+        // Its file still has the AOF on, so the next start would read old data.
+        instance.command(&["CONFIG", "SET", "appendonly", "no"]);
+        assert!(testbed.check().contains("the server runs without its AOF"), "{server}");
+        instance.command(&["CONFIG", "SET", "appendonly", "yes"]);
+        wait_for_aof(&instance);
+        assert_eq!(testbed.check(), "");
+
+        // A server executes commands for a missing database in another one.
+        instance.command(&["EVAL", "redis.call('SELECT', 9); redis.call('SET', 'nine', 1)", "0"]);
+        testbed.roll_out(&format!("appendonly = true\ndatabases = 4\n{names}"));
+        assert!(testbed.check().contains("keys in database 9"));
+
+        // A crashed server did not save. The advice of start.sh then keeps all keys.
+        testbed.roll_out(&names);
+        instance.crash();
+        let reason = instance.try_start_again().unwrap_err();
+        let mut by_hand = testbed.start_by_hand(&reason);
+        assert!(
+            reason.contains("send it CONFIG SET appendonly no, CONFIG REWRITE and then SAVE"),
+            "{reason}"
+        );
+        for command in ["CONFIG SET appendonly no", "CONFIG REWRITE", "SAVE"] {
+            by_hand.command(&command.split(' ').collect::<Vec<_>>());
+        }
+        by_hand.crash();
+        instance.try_start_again().unwrap();
+        assert_keys(&instance, 1001);
+    }
+}
+
+/// Every file below a directory except redis.conf, with its content.
+fn files(dir: &Path) -> BTreeMap<String, String> {
+    let mut found = BTreeMap::new();
+    for entry in std::fs::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_name().unwrap().to_string_lossy().into_owned();
+        if path.is_dir() {
+            found.extend(files(&path).into_iter().map(|(below, text)| (format!("{name}/{below}"), text)));
+        } else if name != "redis.conf" {
+            found.insert(name, std::fs::read_to_string(path).unwrap());
+        }
+    }
+    found
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn data_files_get_their_new_names() {
+    const NAMES: &str = "appendonly = true\nappendfilename = \"x\"\nappenddirname = \"y\"";
+    // The old and the new settings, the files before, and the files afterwards or why it refuses.
+    type Case =
+        (&'static str, &'static str, &'static [&'static str], Result<&'static [&'static str], &'static str>);
+    let cases: &[Case] = &[
+        ("", "appendonly = true", &["dump.rdb"], Ok(&["dump.rdb", "appendonly.aof"])),
+        ("", "appendonly = true", &[], Ok(&[])),
+        ("", "dbfilename = \"it's new\"", &["dump.rdb"], Ok(&["it's new"])),
+        ("", "dbfilename = \"new\"", &["dump.rdb", "new"], Err("exists: move that file away")),
+        ("appendonly = true", NAMES, &["appendonlydir/appendonly.aof.manifest"], Ok(&["y/x.manifest"])),
+        // An earlier run was interrupted while it renamed the files.
+        ("appendonly = true", NAMES, &["appendonlydir/x.manifest"], Ok(&["y/x.manifest"])),
+        ("appendonly = true", NAMES, &["y/x.manifest"], Ok(&["y/x.manifest"])),
+        ("", "cluster-config-file = \"new.conf\"", &["nodes.conf"], Ok(&["new.conf"])),
+    ];
+    for shell in shells() {
+        for (old, new, before, expected) in cases {
+            let script = StartScript::new(shell, &spec("redis", "7.0", 6379, old), "cache", "here");
+            script.prepare();
+            before.iter().for_each(|file| write(&script.data_dir.join(file), b"data", 0o600));
+            script.roll_out(&spec("redis", "7.0", 6379, new), "cache", "here");
+            match expected {
+                Ok(names) => {
+                    assert!(script.run().status.success(), "{shell:?} {new}");
+                    let expected = names.iter().map(|name| ((*name).to_owned(), "data".to_owned()));
+                    assert_eq!(files(&script.data_dir), expected.collect(), "{shell:?} {new}");
+                }
+                Err(reason) => script.assert_fails(reason),
+            }
+        }
+    }
+}
+
+/// Redis 6 writes to the first part of the AOF, so it must be a copy.
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_snapshot_without_space_for_a_copy_stays_unchanged() {
+    for shell in shells() {
+        let script = StartScript::new(shell, &spec("redis", "6.2", 6379, ""), "cache", "here");
+        script.prepare();
+        write(&script.data_dir.join("dump.rdb"), &vec![b'x'; 1 << 20], 0o600);
+        let (before, working) = (files(&script.data_dir), script.read_data_file("redis.conf"));
+        script.roll_out(&spec("redis", "6.2", 6379, "appendonly = true"), "cache", "here");
+        let mut command = std::process::Command::new("sh");
+        let limited = "trap '' XFSZ; ulimit -f 100; exec \"$@\"";
+        command.args(["-c", limited, "sh"]).args(shell).arg(script.rendered_dir.join("start.sh"));
+        let output = command.output().unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("is the disk full?"),
+            "{shell:?}: {output:?}"
+        );
+        assert_eq!(
+            (files(&script.data_dir), script.read_data_file("redis.conf")),
+            (before, working),
+            "{shell:?}"
+        );
+        script.run();
+        assert_eq!(script.read_data_file("appendonly.aof").len(), 1 << 20, "{shell:?}");
+    }
+}

@@ -1,0 +1,127 @@
+//! One node's start.sh, run by a shell without a server.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::sync::OnceLock;
+
+use cachewright_servers::text::conf::ConfDoc;
+use cachewright_test_servers::tools::tool;
+use tempfile::TempDir;
+
+use super::testbed::{render, write};
+
+/// Commands of the shells that scripts must support.
+pub(crate) fn shells() -> &'static [Vec<&'static str>] {
+    static FOUND: OnceLock<Vec<Vec<&str>>> = OnceLock::new();
+    FOUND.get_or_init(|| {
+        let path = |name| -> &str { tool(name).display().to_string().leak() };
+        vec![vec![path("dash")], vec![path("busybox"), "sh"], vec!["bash", "--posix"]]
+    })
+}
+
+/// One node's start.sh, with temporary directories for its rendered files and its data.
+pub(crate) struct StartScript {
+    pub(crate) root: TempDir,
+    /// The directory with the node's rendered files.
+    pub(crate) rendered_dir: PathBuf,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) environment: BTreeMap<String, String>,
+    shell: Vec<&'static str>,
+}
+
+impl StartScript {
+    /// The script of one node of a spec, where `DATA` is replaced by the data directories.
+    pub(crate) fn new(shell: &[&'static str], spec: &str, dir: &str, node: &str) -> Self {
+        let root = TempDir::with_prefix("cachewright-start-").unwrap();
+        let rendered = root.path().join("etc");
+        let mut script = StartScript {
+            root,
+            rendered_dir: rendered,
+            data_dir: PathBuf::new(),
+            environment: BTreeMap::new(),
+            shell: shell.to_vec(),
+        };
+        script.roll_out(spec, dir, node);
+        let text = std::fs::read_to_string(script.rendered_dir.join("start.vars")).unwrap();
+        let data = text.lines().find_map(|line| line.strip_prefix("data='")?.strip_suffix('\''));
+        script.data_dir = PathBuf::from(data.unwrap());
+        script
+    }
+
+    /// Replaces the files with those of another spec.
+    pub(crate) fn roll_out(&self, spec: &str, dir: &str, node: &str) {
+        let data = self.root.path().join("data").display().to_string();
+        let _ = std::fs::remove_dir_all(&self.rendered_dir);
+        for artifact in render(&spec.replace("DATA", &data)) {
+            if let Some(file) = artifact.path.strip_prefix(&format!("{dir}/{node}/")) {
+                write(&self.rendered_dir.join(file), &artifact.bytes, artifact.mode);
+            }
+        }
+    }
+
+    pub(crate) fn set_env(&mut self, name: &str, value: &str) {
+        self.environment.insert(name.to_owned(), value.to_owned());
+    }
+
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(self.shell[0]);
+        command.args(&self.shell[1..]).arg(self.rendered_dir.join("start.sh")).args(arguments);
+        command.env_clear().env("PATH", std::env::var("PATH").unwrap()).envs(&self.environment);
+        // Do not ask other nodes, because other programs may use their addresses.
+        command.env("CACHE_CLI", "none");
+        command
+    }
+
+    pub(crate) fn run(&self) -> Output {
+        self.command(&[]).output().unwrap()
+    }
+
+    /// Prepares the files. Panics with the output if that fails.
+    #[track_caller]
+    pub(crate) fn prepare(&self) {
+        let output = self.run();
+        assert!(output.status.success(), "{:?}: {}", self.shell, String::from_utf8_lossy(&output.stderr));
+        assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{:?}", self.shell);
+    }
+
+    /// Checks that it refuses with one line that contains this text, and does not change the data directory.
+    #[track_caller]
+    pub(crate) fn assert_fails(&self, reason: &str) {
+        let before = dir_contents(&self.data_dir);
+        let output = self.run();
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(1), "{:?}: {printed}", self.shell);
+        assert!(
+            printed.contains(reason) && printed.lines().count() == 1,
+            "{:?}: {reason:?} in {printed}",
+            self.shell
+        );
+        assert_eq!(dir_contents(&self.data_dir), before, "{:?}", self.shell);
+    }
+
+    pub(crate) fn read_data_file(&self, file: &str) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.data_dir.join(file)).unwrap()).into_owned()
+    }
+
+    /// The arguments of every line of a directive in a working file.
+    pub(crate) fn directive_values(&self, file: &str, name: &str) -> Vec<Vec<u8>> {
+        let doc = ConfDoc::parse(std::fs::read(self.data_dir.join(file)).unwrap());
+        assert_eq!(doc.errors().count(), 0, "{}", self.read_data_file(file));
+        doc.directives()
+            .filter(|(_, directive)| directive.lowercase_name() == name)
+            .map(|(_, directive)| {
+                directive.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>().join(&b' ')
+            })
+            .collect()
+    }
+}
+
+/// Every file of a directory, with its content.
+pub(crate) fn dir_contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten();
+    entries
+        .map(|entry| entry.unwrap().path())
+        .map(|path| (path.clone(), std::fs::read(&path).unwrap_or_default()))
+        .collect()
+}

@@ -1,0 +1,83 @@
+//! The sequences of operations to test.
+
+use std::fmt;
+
+use cachewright_test_servers::random::Random;
+use cachewright_test_servers::sampling::is_exhaustive;
+
+use super::operation::Operation;
+use super::testbed::AuthMode;
+
+/// How many times the longest random sequence contains each operation.
+const MAX_ROUNDS: usize = 2;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Sequence {
+    pub(crate) auth: AuthMode,
+    pub(crate) operations: Vec<Operation>,
+}
+
+impl fmt::Display for Sequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} {:?}", self.auth, self.operations)
+    }
+}
+
+/// How many sequences are tested on one testbed, one after the other.
+const BATCH_SIZE: usize = 24;
+
+/// Sequences that share a testbed.
+pub(crate) struct Batch {
+    pub(crate) auth: AuthMode,
+    pub(crate) sequences: Vec<Sequence>,
+}
+
+/// A random sequence with every operation twice, different for each auth mode and `server` index. Long runs also have
+/// shorter ones and every ordered pair of operations, each beginning with a first start; with `SEQUENCES=all`, every
+/// triple too. `SEQUENCES_SEED` changes the seed.
+pub(crate) fn batches(server: u64) -> Vec<Batch> {
+    let length = if std::env::var("SEQUENCES").is_ok_and(|sequences| sequences == "all") { 3 } else { 2 };
+    let seed =
+        std::env::var("SEQUENCES_SEED").map_or(0, |seed| seed.parse().expect("SEQUENCES_SEED is a number"));
+    let mut batches = Vec::new();
+    for (index, auth) in AuthMode::ALL.into_iter().enumerate() {
+        // The auth modes split the permutations between them.
+        let mut operations: Vec<Vec<Operation>> = if is_exhaustive() {
+            permutations(length).into_iter().skip(index).step_by(AuthMode::ALL.len()).collect()
+        } else {
+            Vec::new()
+        };
+        let mut random = Random::new(seed + 10 * server + index as u64);
+        let min_rounds = if is_exhaustive() { 1 } else { MAX_ROUNDS };
+        operations.extend(
+            (min_rounds..=MAX_ROUNDS).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
+        );
+        let sequences: Vec<Sequence> =
+            operations.into_iter().map(|operations| Sequence { auth, operations }).collect();
+        batches.extend(
+            sequences.chunks(BATCH_SIZE).map(|sequences| Batch { auth, sequences: sequences.to_vec() }),
+        );
+    }
+    batches
+}
+
+/// Every ordered selection of `length` distinct operations.
+fn permutations(length: usize) -> Vec<Vec<Operation>> {
+    let mut found = vec![Vec::new()];
+    for _ in 0..length {
+        found = found
+            .into_iter()
+            .flat_map(|start: Vec<Operation>| {
+                let next =
+                    Operation::ALL.into_iter().filter(|next| !start.contains(next)).collect::<Vec<_>>();
+                next.into_iter().map(move |next| [start.clone(), vec![next]].concat())
+            })
+            .collect();
+    }
+    found
+}
+
+fn shuffled(random: &mut Random) -> Vec<Operation> {
+    let mut left = Operation::ALL.to_vec();
+    std::iter::from_fn(|| (!left.is_empty()).then(|| left.remove(random.below(left.len())))).collect()
+}

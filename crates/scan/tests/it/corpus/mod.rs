@@ -1,0 +1,4 @@
+//! Checks existing configuration files: see `tests/data/corpus/README.md`.
+
+mod rules;
+mod verdicts;

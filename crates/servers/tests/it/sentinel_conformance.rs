@@ -1,0 +1,556 @@
+//! Our verdicts on lines of sentinel.conf match the real parser of every available server: for each directive with
+//! values from its types and bounds, mutations of valid lines, and known edge cases.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use cachewright_servers::catalog::sentinel::{
+    SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
+};
+use cachewright_servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
+use cachewright_servers::text::conf::{split_args, write_directive};
+use cachewright_servers::value::{HostnamePolicy, Verdict, check_sentinel_rewrite, validate_sentinel};
+use cachewright_test_servers::probe;
+use cachewright_test_servers::sampling::is_sampled;
+use cachewright_test_servers::servers::{Engine as ServerEngine, Server, Servers};
+use cachewright_test_servers::target::target;
+
+/// A script that exists and is executable.
+const SCRIPT: &str = "/bin/sh";
+/// The minimum number of cases for each server and test.
+const MIN_CASES: usize = 10;
+
+fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
+    Servers::all()
+        .iter()
+        .filter(|server| matches!(server.engine, ServerEngine::Redis | ServerEngine::Valkey))
+        .map(|server| (server, target(server)))
+}
+
+/// Our verdict on a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Prediction {
+    Accepted,
+    Rejected,
+    /// It depends on more than Sentinel: whether a name can be resolved or a script exists; or, on Valkey 9.1,
+    /// whether a closing quote ends an argument (which is not required there).
+    Skipped,
+}
+
+/// Our verdict on the whole line, after `monitor` lines for these primaries.
+fn predict(line: &str, primaries: &BTreeSet<String>, names: HostnamePolicy, target: &Target) -> Prediction {
+    let words = match split_args(line.as_bytes(), 0) {
+        Ok(words) => words,
+        Err(_) if target.engine == Engine::Valkey && target.versions.first.major > 8 => {
+            return Prediction::Skipped;
+        }
+        Err(_) => return Prediction::Rejected,
+    };
+    let words: Vec<String> = words.iter().map(|word| String::from_utf8_lossy(&word.value).into()).collect();
+    let Some((name, args)) = words[1..].split_first() else { return Prediction::Accepted };
+    let version = target.versions.first;
+    let Some(directive) = directive(target.engine, name) else { return Prediction::Rejected };
+    let Some(facts) = directive.at(version) else { return Prediction::Rejected };
+    let known = facts.name.eq_ignore_ascii_case(name)
+        || facts.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(name));
+    let args = match (directive.scope, args.split_first()) {
+        (SentinelScope::Global, _) => args,
+        (SentinelScope::Primary, Some((primary, rest))) => {
+            // Without an ID, the line is skipped before the primary is looked up.
+            let skipped = directive.name == "known-sentinel" && rest.len() == 2;
+            let is_monitored = primaries.contains(primary);
+            if !skipped && is_monitored == (directive.name == "monitor") {
+                return Prediction::Rejected;
+            }
+            rest
+        }
+        (SentinelScope::Primary, None) => return Prediction::Rejected,
+    };
+    if !known {
+        return Prediction::Rejected;
+    }
+    let (min_count, max_count) = facts.arity();
+    if (min_count..=max_count).contains(&args.len()) && depends_on_environment(facts, args, names, target) {
+        return Prediction::Skipped;
+    }
+    match validate_sentinel(directive, args, names, target).verdict {
+        Verdict::Accepted | Verdict::Reinterpreted => Prediction::Accepted,
+        Verdict::Rejected | Verdict::DependsOnBuild => Prediction::Rejected,
+    }
+}
+
+/// Whether the result depends on the machine.
+fn depends_on_environment(
+    facts: &SentinelFacts,
+    args: &[String],
+    names: HostnamePolicy,
+    target: &Target,
+) -> bool {
+    let resolves_at_startup = !behaviour(target.engine, target.versions.first).unwrap().host_names;
+    facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
+        SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
+        // Unlike 6.2.14, 6.2.6 does not start if a lookup fails, which the catalog does not model.
+        SentinelArgKind::Host if arg.is_empty() && names == HostnamePolicy::Resolved => {
+            target.versions.first <= Version::new(6, 2, 6)
+        }
+        SentinelArgKind::Host if arg == "localhost" || arg.is_empty() => false,
+        // Host names are resolved: 6.0 refuses unknown ones, later versions wait for them.
+        SentinelArgKind::Host => {
+            (resolves_at_startup || names == HostnamePolicy::Resolved) && !is_address(arg)
+        }
+        _ => false,
+    })
+}
+
+/// Whether 7.0 accepts a text without resolving it.
+fn is_address(text: &str) -> bool {
+    let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
+    let target = Target::new(Engine::Redis, VersionRange::minor(7, 0), build);
+    let monitor = directive(Engine::Redis, "monitor").unwrap();
+    validate_sentinel(monitor, &[text, "1", "1"], HostnamePolicy::AddressesOnly, &target).verdict
+        == Verdict::Accepted
+}
+
+/// A valid argument.
+fn valid(arg: &SentinelArg) -> String {
+    match arg.kind {
+        SentinelArgKind::Atoi(_) => "7",
+        SentinelArgKind::Bool => "yes",
+        SentinelArgKind::Host => "127.0.0.1",
+        SentinelArgKind::Executable => SCRIPT,
+        SentinelArgKind::Id => "0123456789abcdef0123456789abcdef01234567",
+        SentinelArgKind::Epoch => "3",
+        SentinelArgKind::Text => "text",
+    }
+    .to_owned()
+}
+
+/// Values to test for an argument.
+#[allow(clippy::too_many_lines, reason = "one list of values per kind of argument")]
+fn values(arg: &SentinelArg) -> Vec<String> {
+    let texts = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
+    match arg.kind {
+        SentinelArgKind::Atoi(numeric) => {
+            let mut all: Vec<String> = [numeric.min, numeric.max]
+                .iter()
+                .flat_map(|bound| [bound - 1, *bound, bound + 1])
+                .map(|number| number.to_string())
+                .collect();
+            all.extend(texts(&[
+                "0",
+                "1",
+                "-1",
+                "-0",
+                "+5",
+                "007",
+                "30s",
+                "foo",
+                "",
+                " 5",
+                "5 ",
+                "\t5",
+                "5.5",
+                "1e3",
+                "0x10",
+                "-",
+                "5,",
+                "yes",
+                "2147483648",
+                "4294967296",
+                "4294967297",
+                "-4294967295",
+                "9223372036854775807",
+                "99999999999999999999",
+                "-99999999999999999999",
+                "%",
+                "${X}",
+                "1 000",
+            ]));
+            all
+        }
+        SentinelArgKind::Bool => {
+            texts(&["yes", "no", "YES", "No", "on", "off", "1", "0", "true", "", "yes ", " no", "ye", "yess"])
+        }
+        SentinelArgKind::Host => texts(&[
+            "127.0.0.1",
+            "10.0.0.1",
+            "127.1",
+            "0x7f.0.0.1",
+            "0x7f000001",
+            "017.0.0.1",
+            "018.0.0.1",
+            "4294967295",
+            "4294967296",
+            "1.2.3",
+            "1.2.65536",
+            "1.2.3.256",
+            "1.2.3.4.5",
+            "1..2",
+            "1.2.3.4.",
+            ".1",
+            "",
+            " ",
+            "127.0.0.1 ",
+            " 127.0.0.1",
+            "::1",
+            "::",
+            "fe80::1",
+            "2001:db8::1",
+            "::ffff:1.2.3.4",
+            "[::1]",
+            ":::",
+            "1::2::3",
+            "localhost",
+            "cache-a1",
+            "a b",
+            "0x",
+            "0x.1",
+            "+1.2.3.4",
+            "-1.2.3.4",
+            "00.0.0.0",
+            "0",
+            "1.2.3.0x",
+            "0X7F.1",
+            "1.2.3.4/24",
+            "*",
+            "${HOST}",
+        ]),
+        SentinelArgKind::Executable => texts(&[SCRIPT, ""]),
+        SentinelArgKind::Id => {
+            let id = valid(arg);
+            vec![
+                format!("{id}0"),
+                id[1..].to_owned(),
+                String::new(),
+                format!("{} ", &id[1..]),
+                "é".repeat(20),
+                id,
+            ]
+        }
+        SentinelArgKind::Epoch => {
+            texts(&["0", "1", "-1", "foo", "", "1x", " 1", "18446744073709551615", "99999999999999999999999"])
+        }
+        SentinelArgKind::Text => {
+            let mut all =
+                texts(&["a", "", "a b", " ", "it's", "a\"b", "\\", "#x", "ä", "${X}", "%x%", "\t", "yes"]);
+            all.push("x".repeat(3000));
+            all
+        }
+    }
+}
+
+struct Case {
+    line: String,
+    names: HostnamePolicy,
+}
+
+/// A name for a primary that no single mutation turns into another's.
+fn primary_name(number: usize) -> String {
+    format!("p{number:05}q")
+}
+
+/// Every line to test on a version, each about its own primary.
+fn cases(target: &Target) -> Vec<Case> {
+    let mut lines = Vec::new();
+    for directive in directives(target.engine) {
+        // Also test names from other versions.
+        let facts = directive.at(target.versions.first).unwrap_or(directive.revisions.last().unwrap());
+        let mut add_line = |name: &str, args: &[String]| {
+            let mut all = vec![name.to_owned()];
+            if directive.scope == SentinelScope::Primary {
+                all.push("PRIMARY".to_owned());
+            }
+            all.extend(args.iter().cloned());
+            lines.push(write_directive("sentinel", &all).unwrap());
+        };
+        let args: Vec<String> = facts.args.iter().map(valid).collect();
+        for name in facts.aliases.iter().copied().chain([directive.name, facts.name]) {
+            add_line(name, &args);
+            add_line(&name.to_uppercase(), &args);
+            add_line(&format!("{name}s"), &args);
+        }
+        for number in 0..args.len() + 3 {
+            let padded = args.iter().cloned().chain(["1".to_owned(), "2".to_owned()]);
+            add_line(facts.name, &padded.take(number).collect::<Vec<_>>());
+        }
+        for (index, arg) in facts.args.iter().enumerate() {
+            for value in values(arg) {
+                let mut args = args.clone();
+                args[index] = value;
+                add_line(facts.name, &args);
+            }
+        }
+    }
+    let valid: Vec<String> = lines.iter().filter(|line| line.len() < 200).step_by(9).cloned().collect();
+    for (number, line) in valid.iter().enumerate() {
+        lines.extend(mutations(line, number));
+    }
+    lines.extend(
+        ["sentinel", "sentinel monitor", "sentinel \"\"", "sentinel PRIMARY", "sentinel \"monitor"]
+            .map(String::from),
+    );
+    let mut cases = Vec::new();
+    for line in lines {
+        let host = line.contains("monitor") || line.contains("known-");
+        cases.push(Case { line: line.clone(), names: HostnamePolicy::AddressesOnly });
+        let supports_host_names = behaviour(target.engine, target.versions.first).unwrap().host_names;
+        if host && supports_host_names {
+            cases.push(Case { line, names: HostnamePolicy::Resolved });
+        }
+    }
+    cases
+}
+
+/// Variants of a line with one character deleted, doubled, replaced or inserted after the first word.
+fn mutations(line: &str, seed: usize) -> Vec<String> {
+    const BYTES: [char; 12] = [' ', '"', '\'', '-', 'x', '\t', '#', '\\', '%', '.', ':', '$'];
+    let start = "sentinel ".len();
+    let offsets: Vec<usize> =
+        line.char_indices().map(|(index, _)| index).filter(|index| *index >= start).collect();
+    let mut mutated = Vec::new();
+    for (number, index) in offsets.iter().copied().enumerate().filter(|(n, _)| (n + seed).is_multiple_of(4)) {
+        let byte = BYTES[(number / 4 + seed) % BYTES.len()];
+        let (before, after) = line.split_at(index);
+        let next = after.chars().next().unwrap();
+        let rest = &after[next.len_utf8()..];
+        mutated.push(match (number / 4 + seed) % 4 {
+            0 => format!("{before}{rest}"),
+            1 => format!("{before}{next}{after}"),
+            2 => format!("{before}{byte}{rest}"),
+            _ => format!("{before}{byte}{after}"),
+        });
+    }
+    mutated
+}
+
+/// The pass in which a sentinel from 6.2 on reads a line: first those about itself, then `monitor`, then others
+/// (`queueSentinelConfig` in sentinel.c).
+fn parse_pass(line: &str) -> u8 {
+    const FIRST: [&str; 9] = [
+        "announce-ip",
+        "announce-port",
+        "deny-scripts-reconfig",
+        "sentinel-user",
+        "sentinel-pass",
+        "current-epoch",
+        "myid",
+        "resolve-hostnames",
+        "announce-hostnames",
+    ];
+    let words = split_args(line.as_bytes(), 0).unwrap_or_default();
+    let name = words.get(1).map(|word| String::from_utf8_lossy(&word.value).to_lowercase());
+    match name.as_deref() {
+        Some(name) if FIRST.contains(&name) => 0,
+        Some("monitor") => 1,
+        _ => 2,
+    }
+}
+
+/// Rejected lines are sampled: each server gets a different sample. Each of them needs a run of the server binary,
+/// while accepted ones share a few runs.
+const SAMPLE_ONE_IN: usize = 8;
+
+/// Tests cases that share a queue and a `HostnamePolicy`. Returns the numbers of tried and skipped lines, and the
+/// mismatches. `offset` selects the sample.
+fn try_chunk(
+    server: &Server,
+    offset: usize,
+    target: &Target,
+    cases: &[&Case],
+) -> (usize, usize, Vec<String>) {
+    let mut primaries = BTreeSet::new();
+    let mut preamble = Vec::new();
+    if cases[0].names == HostnamePolicy::Resolved {
+        preamble.push("sentinel resolve-hostnames yes".to_owned());
+    }
+    let mut lines = Vec::new();
+    for (number, case) in cases.iter().enumerate() {
+        let name = primary_name(number);
+        let line = case.line.replace("PRIMARY", &name);
+        if parse_pass(&line) != 1 {
+            preamble.push(format!("sentinel monitor {name} 127.0.0.1 6379 2"));
+            primaries.insert(name);
+        }
+        lines.push(line);
+    }
+    let predictions: Vec<Prediction> =
+        lines.iter().map(|line| predict(line, &primaries, cases[0].names, target)).collect();
+    // After random changes, several lines may declare primaries with the same name.
+    let mut names = BTreeSet::new();
+    let is_tried = |index: &usize| match predictions[*index] {
+        Prediction::Accepted => {
+            parse_pass(&lines[*index]) != 1 || names.insert(lines[*index].split(' ').nth(2))
+        }
+        Prediction::Rejected => is_sampled(*index, SAMPLE_ONE_IN, offset),
+        Prediction::Skipped => false,
+    };
+    let tried: Vec<usize> = (0..lines.len()).filter(is_tried).collect();
+    let texts: Vec<&str> = tried.iter().map(|&index| lines[index].as_str()).collect();
+    let preamble: Vec<&str> = preamble.iter().map(String::as_str).collect();
+    let server_result = probe::sentinel_each_line(server, &preamble, &texts);
+    let mismatches = tried.iter().zip(server_result).filter(|(index, server_result)| {
+        (predictions[**index] == Prediction::Accepted) != server_result.is_accepted()
+    });
+    let mismatches = mismatches.map(|(index, server_result)| {
+        format!(
+            "{server}: {} ({:?}): we say {:?}, it says {server_result:?}",
+            lines[*index], cases[*index].names, predictions[*index]
+        )
+    });
+    (tried.len(), lines.len() - tried.len(), mismatches.collect())
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_verdicts_agree() {
+    let disagreements = Mutex::new(Vec::new());
+    for (offset, (server, target)) in sentinels().enumerate() {
+        let started = std::time::Instant::now();
+        let all = cases(&target);
+        let mut groups: std::collections::BTreeMap<(u8, bool), Vec<&Case>> =
+            std::collections::BTreeMap::new();
+        for case in &all {
+            // With an open quote, the file is rejected before anything is queued.
+            let has_balanced_quotes = split_args(case.line.as_bytes(), 0).is_ok();
+            let queue = if has_balanced_quotes { parse_pass(&case.line) } else { 9 };
+            groups.entry((queue, case.names == HostnamePolicy::Resolved)).or_default().push(case);
+        }
+        let before = disagreements.lock().unwrap().len();
+        let chunks: Vec<&[&Case]> = groups.values().flat_map(|group| group.chunks(60)).collect();
+        let (next, tried, skipped) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicUsize::new(0));
+        std::thread::scope(|scope| {
+            for _ in 0..std::thread::available_parallelism().map_or(2, usize::from) {
+                scope.spawn(|| {
+                    while let Some(chunk) = chunks.get(next.fetch_add(1, Ordering::Relaxed)) {
+                        let (count, skipped_count, mismatches) = try_chunk(server, offset, &target, chunk);
+                        tried.fetch_add(count, Ordering::Relaxed);
+                        skipped.fetch_add(skipped_count, Ordering::Relaxed);
+                        disagreements.lock().unwrap().extend(mismatches);
+                    }
+                });
+            }
+        });
+        let tried = tried.into_inner();
+        assert!(tried >= MIN_CASES, "{server}: only {tried} lines tried");
+        eprintln!(
+            "{server}: {tried} lines tried, {} left out, {} disagreements, {:?}",
+            skipped.into_inner(),
+            disagreements.lock().unwrap().len() - before,
+            started.elapsed()
+        );
+    }
+    let mismatches = disagreements.into_inner().unwrap();
+    assert!(mismatches.is_empty(), "{} disagreements:\n{}", mismatches.len(), mismatches.join("\n"));
+}
+
+/// The primaries of a sentinel, as name and fields.
+fn primaries(
+    instance: &cachewright_test_servers::running_server::RunningServer,
+) -> Vec<std::collections::BTreeMap<String, String>> {
+    redis::from_redis_value(instance.command(&["SENTINEL", "MASTERS"])).unwrap()
+}
+
+/// A sentinel uses the same numbers that we expect it to read.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn numbers_are_read_as_expected() {
+    const TEXTS: [&str; 9] =
+        ["30000", "30s", " 7", "+5", "007", "5.9", "4294967297", "1e3", "99999999999999999999"];
+    for (server, target) in sentinels() {
+        let mut lines = Vec::new();
+        let mut expectations = Vec::new();
+        for (option, field) in [
+            ("down-after-milliseconds", "down-after-milliseconds"),
+            ("failover-timeout", "failover-timeout"),
+            ("parallel-syncs", "parallel-syncs"),
+        ] {
+            for (number, text) in TEXTS.iter().enumerate() {
+                let validation = validate_sentinel(
+                    directive(target.engine, option).unwrap(),
+                    &[text],
+                    HostnamePolicy::AddressesOnly,
+                    &target,
+                );
+                let Some(value) = validation.value() else { continue };
+                let name = format!("{option}-{number}");
+                // A dummy port: the test does not need a reachable primary.
+                lines.push(format!("sentinel monitor {name} 127.0.0.1 {} 1", 2 + lines.len()));
+                lines.push(write_directive("sentinel", &[option, &name, text]).unwrap());
+                expectations.push((name, field, value.to_string()));
+            }
+        }
+        let instance = server.launch_sentinel().lines(lines).start();
+        let primaries = primaries(&instance);
+        for (name, field, value) in &expectations {
+            let fields = primaries.iter().find(|fields| fields["name"] == *name).unwrap();
+            assert_eq!(&fields[*field], value, "{server}: {field} of {name}");
+        }
+        assert!(expectations.len() >= MIN_CASES, "{server}: only {} numbers compared", expectations.len());
+    }
+}
+
+/// Sentinel loses exactly what we expect when it rewrites its file.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn rewrites_lose_what_we_expect() {
+    const TEXTS: [&str; 8] = ["plain", "a b", "it's", "a\"b", "#x", "back\\slash", "ä", "\tx"];
+    for (server, target) in sentinels() {
+        let mut count = 0;
+        for text in TEXTS {
+            let version = target.versions.first;
+            let mut lines = Vec::new();
+            let mut expectations = Vec::new();
+            for (name, args) in [
+                ("auth-pass", vec![text]),
+                ("auth-user", vec![text]),
+                ("rename-command", vec!["CONFIG", text]),
+                ("announce-ip", vec![text]),
+                ("sentinel-user", vec![text]),
+                ("sentinel-pass", vec![text]),
+            ] {
+                let directive = directive(target.engine, name).unwrap();
+                let Some(facts) = directive.at(version) else { continue };
+                let mut all = vec![name];
+                if directive.scope == SentinelScope::Primary {
+                    all.push("main");
+                }
+                let kept = check_sentinel_rewrite(facts, &args, &target).is_ok();
+                all.extend(args);
+                lines.push(write_directive("sentinel", &all).unwrap());
+                expectations.push((all.into_iter().map(str::to_owned).collect::<Vec<_>>(), kept));
+            }
+            let instance =
+                server.launch_sentinel().line("sentinel monitor main 127.0.0.1 1 1").lines(lines).start();
+            // The file is rewritten before the port is served (`sentinelIsRunning`).
+            let written: Vec<Vec<String>> = instance
+                .config_text()
+                .lines()
+                .filter_map(|line| split_args(line.as_bytes(), 0).ok())
+                .map(|words| words.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect())
+                .collect();
+            for (words, kept) in expectations {
+                assert_eq!(
+                    written.contains(&words),
+                    kept,
+                    "{server}: {words:?} in\n{}",
+                    instance.config_text()
+                );
+                count += 1;
+            }
+        }
+        assert!(count >= MIN_CASES, "{server}: only {count} texts compared");
+    }
+}
+
+/// In 6.0, `monitor` must come before the options of its primary; later versions accept any order.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_order_of_lines_matters_as_expected() {
+    for (server, target) in sentinels() {
+        let lines = ["sentinel parallel-syncs main 2", "sentinel monitor main 127.0.0.1 6379 1"];
+        let verdict = probe::sentinel_file(server, &lines);
+        let in_order = behaviour(target.engine, target.versions.first).unwrap().in_file_order;
+        assert_eq!(verdict.is_accepted(), !in_order, "{server}: {verdict:?}");
+    }
+}

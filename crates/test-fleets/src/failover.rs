@@ -1,0 +1,63 @@
+//! Takes a rendered Sentinel deployment from its first start through a failover.
+
+use cachewright_test_servers::fleet::{sentinel_master_field, wait_for_sentinel};
+use cachewright_test_servers::running_server::RunningServer;
+use cachewright_test_servers::servers::Server;
+use cachewright_test_servers::wait;
+
+use crate::local_fleet::{LocalFleet, link_replicas, start_all};
+
+/// Starts the deployment, triggers a failover, and checks that no user lacked a permission.
+#[track_caller]
+pub fn fail_over(fleet: &LocalFleet, server: &Server, name: &str) {
+    let deployment = fleet.model.deployments.iter().find(|d| d.name.value == name).unwrap();
+    let servers = start_all(fleet, server, deployment);
+    link_replicas(fleet, deployment, &servers);
+    // Sentinel closes all connections to a server when it changes its role.
+    let role = |instance: &RunningServer| {
+        let info: String =
+            redis::from_redis_value(instance.try_command(&["INFO", "replication"]).ok()?).ok()?;
+        info.lines().find_map(|line| line.strip_prefix("role:").map(str::to_owned))
+    };
+    let is_link_up = |instance: &RunningServer| {
+        let output = instance.try_command(&["INFO", "replication"]);
+        output.is_ok_and(|output| format!("{output:?}").contains("master_link_status:up"))
+    };
+    assert_eq!(role(&servers[0]).as_deref(), Some("master"));
+    for replica in &servers[1..] {
+        assert_eq!(role(replica).as_deref(), Some("slave"));
+    }
+
+    let sentinel_set = &fleet.model.sentinels[0];
+    let sentinels: Vec<RunningServer> = sentinel_set
+        .nodes
+        .iter()
+        .map(|node| fleet.launch_sentinel(server, sentinel_set, node).start())
+        .collect();
+    for sentinel in &sentinels {
+        wait_for_sentinel(sentinel, name, 2, 2);
+        wait::until("the quorum is there", || {
+            let reply = sentinel.try_command(&["SENTINEL", "CKQUORUM", name]);
+            reply.is_ok_and(|output| format!("{output:?}").contains("OK 3 usable Sentinels"))
+        });
+    }
+    wait::until("the sentinel begins a failover", || {
+        sentinels[0].try_command(&["SENTINEL", "FAILOVER", name]).is_ok()
+    });
+    wait::until("another is primary", || servers[1..].iter().any(|s| role(s).as_deref() == Some("master")));
+    wait::until("the old primary is a replica", || role(&servers[0]).as_deref() == Some("slave"));
+    wait::until("it is in sync", || is_link_up(&servers[0]));
+    for sentinel in &sentinels {
+        let old = [servers[0].socket_addr().ip().to_string(), servers[0].port().to_string()].map(Some);
+        wait::until("every sentinel knows the new primary", || {
+            let current = ["ip", "port"].map(|field| sentinel_master_field(sentinel, name, field));
+            current.iter().all(Option::is_some) && current != old
+        });
+    }
+    for instance in &servers {
+        // Each sentinel may still reconfigure a server, which closes its connections.
+        let log = wait::try_until(wait::TIMEOUT, || instance.try_command(&["ACL", "LOG"]).ok());
+        let log = format!("{:?}", log.expect("a reply to ACL LOG"));
+        assert!(!log.contains("\"replica\"") && !log.contains("\"sentinel\""), "{server}: {log}");
+    }
+}

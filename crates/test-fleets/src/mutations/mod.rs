@@ -1,0 +1,5 @@
+//! The example specs in memory, and copies of them with one wrong token.
+
+pub mod mutate;
+pub mod specs;
+mod tokens;

@@ -1,0 +1,103 @@
+//! Specs for tests: from memory, or from the repository and adapted to another server.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cachewright_diagnostic::output::{PrintOptions, human};
+use cachewright_lint::{Compiled, compile};
+use cachewright_model::spec::{Date, FileReader};
+use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_test_servers::files;
+
+/// Early enough that no lint level has expired.
+const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
+
+/// Reads files from memory, and falls back to the disk.
+#[derive(Debug, Clone, Default)]
+pub struct SpecFiles {
+    pub in_memory: BTreeMap<PathBuf, String>,
+    /// The engine and version that replace those in files of the repository.
+    pub engine_and_version: Option<(&'static str, String)>,
+}
+
+impl FileReader for SpecFiles {
+    fn read(&self, path: &Path) -> io::Result<String> {
+        if let Some(text) = self.in_memory.get(path) {
+            return Ok(text.clone());
+        }
+        let text = std::fs::read_to_string(path)?;
+        Ok(match &self.engine_and_version {
+            Some((engine, version)) => with_other_version(&text, engine, version),
+            None => text,
+        })
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
+        Ok(files::tree(dir).keys().map(|path| path.display().to_string()).collect())
+    }
+}
+
+impl SpecFiles {
+    pub fn compile(&self, path: &Path) -> Compiled {
+        compile(path, self, TODAY)
+    }
+
+    /// Renders a valid spec without its secrets.
+    #[track_caller]
+    pub fn render(&self, path: &Path) -> Vec<Artifact> {
+        let compiled = self.compile(path);
+        let model = compiled.checked_model().unwrap_or_else(|| panic!("{}", format_diagnostics(&compiled)));
+        render_all(&model, &RenderOptions::default()).unwrap()
+    }
+
+    /// Adds an in-memory file.
+    pub fn with_file(mut self, path: &Path, text: String) -> Self {
+        self.in_memory.insert(path.to_owned(), text);
+        self
+    }
+}
+
+/// Renders a spec without its secrets.
+#[track_caller]
+pub fn render(spec: &str) -> Vec<Artifact> {
+    let path = Path::new("test.toml");
+    SpecFiles::default().with_file(path, spec.to_owned()).render(path)
+}
+
+/// The findings in readable form.
+pub fn format_diagnostics(compiled: &Compiled) -> String {
+    human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
+}
+
+/// Changes the engine and version of every deployment and set of sentinels in a TOML text, or only those of
+/// memcached.
+fn with_other_version(text: &str, engine: &str, version: &str) -> String {
+    let mut out = String::new();
+    let mut table = String::new();
+    for line in text.lines() {
+        let header = line.strip_prefix('[').filter(|rest| !rest.starts_with('['));
+        if let Some(header) = header {
+            header.split(['.', ']']).next().unwrap_or_default().clone_into(&mut table);
+        }
+        let redis_like = matches!(table.as_str(), "redis" | "valkey");
+        let is_affected =
+            if engine == "memcached" { table == "memcached" } else { redis_like || table == "sentinels" };
+        match header {
+            Some(header) if is_affected && redis_like => {
+                let rest = &header[table.len()..];
+                write!(out, "[{engine}{rest}").unwrap();
+            }
+            _ if is_affected && line.starts_with("version = ") => {
+                write!(out, "version = \"{version}\"").unwrap();
+                if table == "sentinels" {
+                    write!(out, "\nengine = \"{engine}\"").unwrap();
+                }
+            }
+            _ => out.push_str(line),
+        }
+        out.push('\n');
+    }
+    out
+}

@@ -1,0 +1,149 @@
+//! Certificates for a single test, and clients that use them.
+//!
+//! The `openssl` command creates them: it is installed wherever there are servers with TLS, and supports keys with a
+//! password.
+
+use std::path::Path;
+use std::process::Command;
+
+use redis::{ClientTlsConfig, TlsCertificates};
+use tempfile::TempDir;
+
+/// The addresses in the certificate of servers.
+const SUBJECT_ALT_NAMES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0.0.4,IP:127.0.0.5";
+
+/// A CA and one certificate that it signed, in a temporary directory.
+#[derive(Debug)]
+pub struct Certificates {
+    dir: TempDir,
+}
+
+impl Certificates {
+    /// Creates a CA and a certificate for servers and their clients.
+    pub fn generate() -> Self {
+        let dir = TempDir::with_prefix("cachewright-tls-").expect("a temporary directory");
+        let certificates = Self { dir };
+        let path = |name| certificates.path(name);
+        certificates.openssl(&format!(
+            "req -x509 {NEW_KEY_ARGS} -days 2 -subj /CN=authority -keyout {} -out {}",
+            path("ca.key"),
+            path("ca.pem")
+        ));
+        certificates.renew();
+        certificates
+    }
+
+    /// Replaces the certificate and its key.
+    pub fn renew(&self) {
+        let path = |name| self.path(name);
+        self.openssl(&format!(
+            "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
+            path("key.pem"),
+            path("request.pem")
+        ));
+        let extensions =
+            format!("subjectAltName={SUBJECT_ALT_NAMES}\nextendedKeyUsage=serverAuth,clientAuth\n");
+        std::fs::write(path("extensions"), extensions).expect("the extensions");
+        self.openssl(&format!(
+            "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 -days 2 -extfile {} -out {}",
+            path("request.pem"),
+            path("ca.pem"),
+            path("ca.key"),
+            path("extensions"),
+            path("cert.pem")
+        ));
+    }
+
+    /// The certificate, for servers and for clients.
+    pub fn cert(&self) -> String {
+        self.path("cert.pem")
+    }
+
+    /// Its key, without a password.
+    pub fn key(&self) -> String {
+        self.path("key.pem")
+    }
+
+    pub fn ca_cert(&self) -> String {
+        self.path("ca.pem")
+    }
+
+    /// A directory with the CA certificate, under the hashed file name that OpenSSL expects.
+    pub fn ca_dir(&self) -> String {
+        let dir = self.path("authorities");
+        if Path::new(&dir).exists() {
+            return dir;
+        }
+        std::fs::create_dir_all(&dir).expect("the directory of authorities");
+        let hash = self.openssl(&format!("x509 -in {} -noout -hash", self.ca_cert()));
+        std::fs::copy(self.ca_cert(), format!("{dir}/{}.0", hash.trim())).expect("a copy");
+        dir
+    }
+
+    /// The same key, with a password.
+    pub fn encrypted_key(&self, password: &str) -> String {
+        let (plain, protected) = (self.key(), self.path("protected-key.pem"));
+        if Path::new(&protected).exists()
+            && std::fs::read(self.path("password")).is_ok_and(|old| old == password.as_bytes())
+        {
+            return protected;
+        }
+        std::fs::write(self.path("password"), password).expect("the password");
+        self.openssl(&format!(
+            "pkcs8 -topk8 -in {plain} -passout file:{} -out {protected}",
+            self.path("password")
+        ));
+        protected
+    }
+
+    /// A client that trusts the CA and uses the certificate.
+    pub fn client(&self) -> TlsClient {
+        self.client_with_cert_from(self)
+    }
+
+    /// A client that trusts the CA and uses a certificate from another CA.
+    pub fn client_with_cert_from(&self, other: &Self) -> TlsClient {
+        let identity = ClientTlsConfig { client_cert: bytes(&other.cert()), client_key: bytes(&other.key()) };
+        TlsClient {
+            certificates: TlsCertificates {
+                client_tls: Some(identity),
+                ..self.client_without_cert().certificates
+            },
+        }
+    }
+
+    /// A client that trusts the CA and has no certificate.
+    pub fn client_without_cert(&self) -> TlsClient {
+        let root_cert = Some(bytes(&self.ca_cert()));
+        TlsClient { certificates: TlsCertificates { client_tls: None, root_cert } }
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.dir.path().join(name).into_os_string().into_string().expect("a path in UTF-8")
+    }
+
+    /// Runs the command and returns its output.
+    fn openssl(&self, arguments: &str) -> String {
+        let output = Command::new("openssl")
+            .args(arguments.split(' '))
+            .current_dir(self.dir.path())
+            .output()
+            .unwrap_or_else(|error| panic!("the openssl command must create the certificates: {error}"));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "openssl {arguments}: {stderr}");
+        String::from_utf8(output.stdout).expect("text")
+    }
+}
+
+/// A new key without a password, of the type that is fastest to generate.
+const NEW_KEY_ARGS: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+
+fn bytes(path: &str) -> Vec<u8> {
+    std::fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
+
+/// The TLS settings of a client.
+#[derive(Clone, Debug)]
+pub struct TlsClient {
+    pub(super) certificates: TlsCertificates,
+}

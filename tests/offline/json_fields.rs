@@ -1,0 +1,73 @@
+//! docs/json.md lists exactly the fields of `check --format=json`.
+
+use cachewright_diagnostic::output::{PrintOptions, json};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Sources, builtin};
+
+use crate::support::cli::run_in;
+
+const SHOP: &str = r#"[redis.sessions]
+version = "6.2"
+config.maxmemory-policy = "volatile-lur"
+"#;
+
+/// Findings with two kinds of locations.
+fn example() -> (Diagnostics, Sources) {
+    let mut sources = Sources::default();
+    let shop = sources.add("prod/shop.toml", SHOP);
+    let span_of = |needle: &str| {
+        let start = SHOP.find(needle).unwrap();
+        Sources::span(shop, start..start + needle.len())
+    };
+    let mut diagnostics = Diagnostics::default();
+    let policy = span_of("\"volatile-lur\"");
+    diagnostics.push(
+        Diagnostic::new(builtin::INVALID_VALUE, policy, "`maxmemory-policy` has no choice `volatile-lur`")
+            .label("not one of the 8 choices")
+            .related(span_of("\"6.2\""), "the version is set here")
+            .help("did you mean `volatile-lru`?")
+            .note("a 6.2 server refuses to start with it")
+            .unsafe_fix(policy, "\"volatile-lru\"")
+            .owned_by("sessions"),
+    );
+    diagnostics.push(Diagnostic::at(
+        builtin::UNEXPANDED_PLACEHOLDER,
+        Location::Output { path: "cache-a1/sessions/redis.conf".into(), line: 12 },
+        "`{{ zone }}` is still there after rendering",
+    ));
+    (diagnostics, sources)
+}
+
+#[test]
+fn every_field_is_documented_and_every_documented_field_is_there() {
+    let (diagnostics, sources) = example();
+    let doc = include_str!("../../docs/json.md").split("## Other documents").next().unwrap();
+    let text = json::render(&diagnostics, &sources, &PrintOptions::default());
+    let mut fields = Vec::new();
+    collect(&serde_json::from_str(&text).unwrap(), &mut fields);
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let with_servers = run_in(root, &["check", "--format=json", "examples/minimal.toml"]);
+    collect(&serde_json::from_str(&with_servers.out).unwrap(), &mut fields);
+    fields.sort();
+    fields.dedup();
+    let mut documented: Vec<String> = doc
+        .lines()
+        .filter_map(|line| line.strip_prefix("| `")?.split('`').next())
+        .map(str::to_owned)
+        .collect();
+    documented.sort();
+    documented.dedup();
+    assert_eq!(fields, documented);
+}
+
+fn collect(value: &serde_json::Value, fields: &mut Vec<String>) {
+    match value {
+        serde_json::Value::Object(map) => {
+            for (name, value) in map {
+                fields.push(name.clone());
+                collect(value, fields);
+            }
+        }
+        serde_json::Value::Array(list) => list.iter().for_each(|value| collect(value, fields)),
+        _ => {}
+    }
+}
