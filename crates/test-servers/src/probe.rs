@@ -1,6 +1,6 @@
 //! Would a server accept this line? Finds out without starting it, tens of thousands of times.
 //!
-//! [`file`] and [`each_line`] run the binary with a file whose last line is always rejected. The line
+//! [`file()`] and [`each_line`] run the binary with a file whose last line is always rejected. The line
 //! in the error shows whether those above were parsed, and the server never starts.
 //!
 //! This only tests the parser. Later checks (a port in use, a missing file, conflicting settings) need a real start,
@@ -51,7 +51,7 @@ pub fn file(server: &Server, lines: &[&str]) -> ParseResult {
 /// another run. The work is distributed to all processors.
 ///
 /// The lines must not affect each other in any order: no `include`, `dir`, `loadmodule`, `rename-command`, `user` or
-/// `sentinel monitor`. For those use [`file`].
+/// `sentinel monitor`. For those use [`file()`].
 pub fn each_line(server: &Server, lines: &[&str]) -> Vec<ParseResult> {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     // Use long files, because most lines are valid, but enough of them that no single thread gets most of the invalid

@@ -20,7 +20,7 @@ pub(crate) fn escape_controls(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The same as [`escape_controls`], on one line.
+/// The same as `escape_controls`, on one line.
 pub fn escape_controls_inline(text: &str) -> Cow<'_, str> {
     match escape_controls(text) {
         text if !text.contains('\n') => text,

@@ -102,9 +102,9 @@ pub struct Layers {
     pub main_file_unreadable: bool,
     /// The tree was imported from existing servers, so no settings are derived from hosts, topology or users.
     pub is_imported: bool,
-    /// The spec's custom templates; [`read_templates`](super::read_templates) puts them here.
+    /// The spec's custom templates; `read_templates` puts them here.
     pub templates: TemplateDir,
-    /// The fact files that the spec names; [`read_facts`](super::read_facts) puts them here.
+    /// The fact files that the spec names; `read_facts` puts them here.
     pub facts: Vec<FactsSpec>,
     /// A facts file was unreadable or had errors.
     pub has_invalid_facts: bool,

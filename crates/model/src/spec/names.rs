@@ -42,7 +42,7 @@ name_validator! {
     pub fn is_plain_path, pattern = "^/[A-Za-z0-9_.+@:/-]+$"
 }
 
-/// The pattern and length of a [`Name`] in one expression, for the JSON Schema.
+/// The pattern and length of a `Name` in one expression, for the JSON Schema.
 pub const NAME_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$";
 
 /// The name of a spec, host, deployment, user, etc. Names end up in paths, unit names, comments and Sentinel's
