@@ -20,6 +20,7 @@ mod fix;
 mod generated_cli;
 mod hostile;
 mod json_fields;
+mod laws;
 mod output;
 mod platforms;
 mod repository;

@@ -7,6 +7,7 @@
 
 pub mod compare;
 pub mod failover;
+pub mod generated;
 pub mod local_fleet;
 pub mod mutations;
 pub mod passwords;
