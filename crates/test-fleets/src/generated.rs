@@ -145,6 +145,10 @@ impl Fleet {
                 writeln!(spec, "{setting}").unwrap();
             }
         }
+        if self.app_rules.is_none() && !is_managed {
+            // Otherwise the servers would refuse each other.
+            spec.push_str("protected-mode = false\n");
+        }
         if let Some(rules) = self.app_rules {
             writeln!(spec, "\n[{engine}.cache.users]").unwrap();
             spec.push_str("admin = { passwords = { env = \"ADMIN_PASSWORD\" }, rules = \"~* +@all\" }\n");
@@ -158,7 +162,7 @@ impl Fleet {
         // Redis Cloud has at most one replica.
         let replicas = if platform == "redis-cloud" { 1 } else { self.replicas };
         match (self.topology, platform) {
-            ("standalone", "hosts") => "host = \"a\"".to_owned(),
+            ("standalone", "hosts") => "hosts = [\"a\"]".to_owned(),
             ("standalone", _) => String::new(),
             ("cluster", "hosts") => {
                 format!("hosts = [\"a\", \"b\", \"c\"]\nport = 7000\nshards = 3\nreplicas = {replicas}")

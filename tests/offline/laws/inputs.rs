@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use cachewright_test_fleets::generated::{self, PLATFORMS};
+use cachewright_test_fleets::spec_files::format_diagnostics;
 use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::files::{repo_path, temp_dir_with, tree};
 use tempfile::TempDir;
@@ -93,4 +94,13 @@ pub(super) fn corpus_files(corpus: &Corpus, kinds: &[&str]) -> Vec<Input> {
         Input::on_disk(name, path)
     };
     corpus.files(kinds).into_iter().map(|file| input(file.path)).collect()
+}
+
+/// Most laws say nothing about a spec with errors, so broken fleets would make them pass.
+#[test]
+fn generated_specs_have_no_errors() {
+    super::assert_law(&generated_specs(), &[], |input| {
+        let compiled = cachewright::compile_file(&input.path);
+        if compiled.diagnostics.has_errors() { vec![format_diagnostics(&compiled)] } else { Vec::new() }
+    });
 }
