@@ -222,9 +222,7 @@ fn is_failing_level(level: Level, deny_warnings: bool) -> bool {
 
 fn no_findings_message(name: &str, compiled: &Compiled) -> String {
     let Some(model) = &compiled.model else { return String::new() };
-    let deployments = model.deployments.len() + model.memcached.len();
-    let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()
-        + model.sentinels.iter().map(|sentinel_set| sentinel_set.nodes.len()).sum::<usize>()
-        + model.memcached.iter().map(|deployment| deployment.nodes.len()).sum::<usize>();
+    let deployments = model.stores().count();
+    let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum();
     human::no_findings_line(name, deployments, nodes)
 }

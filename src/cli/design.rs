@@ -41,11 +41,9 @@ fn parse_count(text: &str) -> Result<u64, &'static str> {
 /// The name and the version of a deployment in cachewright.toml, or of its first one.
 fn find_deployment(wanted: Option<&str>) -> Option<(String, Release)> {
     let model = FileAccessArgs::default().compile_spec(DEFAULT_SPEC.as_ref()).model?;
-    let memcached = model.memcached.iter().map(|deployment| (&deployment.name, deployment.target));
-    let mut all =
-        model.deployments.iter().map(|deployment| (&deployment.name, deployment.target)).chain(memcached);
-    let (name, target) = all.find(|(name, _)| wanted.is_none_or(|wanted| wanted == name.value))?;
-    Some((name.value.clone(), target.release()))
+    let deployment =
+        model.stores().find(|deployment| wanted.is_none_or(|wanted| wanted == deployment.name.value))?;
+    Some((deployment.name.value.clone(), deployment.target.release()))
 }
 
 pub(super) fn run(args: &DesignArgs, output: &mut Output) -> Exit {

@@ -64,8 +64,7 @@ fn learned_catalogs(
             return Err(Exit::Usage);
         }
     };
-    let servers = model.deployments.iter().map(|deployment| &deployment.target);
-    let targets = servers.chain(model.sentinels.iter().map(|sentinels| &sentinels.target));
+    let targets = model.servers_and_sentinels().map(|deployment| &deployment.target);
     let mut learned = Vec::new();
     for target in targets {
         if target.catalog != target.engine.into() && !learned.contains(&target.catalog) {

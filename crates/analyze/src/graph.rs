@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::escape;
 use cachewright_diagnostic::output::table::{truncate, truncate_middle};
 use cachewright_live::cluster_nodes;
-use cachewright_model::{AnyNode, HostId, Model, Slots};
+use cachewright_model::{AnyNode, HostId, Model, NodeKind, Slots};
 use cachewright_render::environment;
 use minijinja::value::Serde;
 use serde::Serialize;
@@ -96,7 +96,10 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
         apply_live_state(node, analysis, &live);
     }
     for (index, node) in all.iter().enumerate() {
-        let AnyNode::Sentinel(set, _) = node else { continue };
+        let set = node.deployment;
+        if !set.is_sentinel() {
+            continue;
+        }
         let names: Vec<&str> =
             model.monitored_deployments(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
         let is_monitored =
@@ -126,11 +129,12 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
 /// The node with this index, as the spec has it.
 fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
     let base = GraphNode { deployment: node.group_dir(), port: node.node().port, ..GraphNode::default() };
-    let deployment = match node {
-        AnyNode::Server(deployment, _) => deployment,
-        AnyNode::Sentinel(..) => return GraphNode { role: LiveRole::Sentinel, ..base },
-        AnyNode::Memcached(..) => return GraphNode { role: LiveRole::Memcached, ..base },
-    };
+    let deployment = node.deployment;
+    match deployment.kind {
+        NodeKind::Server => {}
+        NodeKind::Sentinel => return GraphNode { role: LiveRole::Sentinel, ..base },
+        NodeKind::Memcached => return GraphNode { role: LiveRole::Memcached, ..base },
+    }
     let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
     let (primary, shard) = deployment.topology.primary_and_shard(position);
     GraphNode {

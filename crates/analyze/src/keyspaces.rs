@@ -53,9 +53,9 @@ pub fn propose(spec: &str, servers: Vec<ConnectOptions>) -> (String, Vec<String>
 
 fn tables(model: &Model, nodes: &[MeasuredNode<'_>]) -> String {
     let (mut text, mut names) = (String::new(), Vec::new());
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let own =
-            nodes.iter().filter(|node| model.deployments.len() == 1 || contains(model, deployment, node));
+            nodes.iter().filter(|node| model.servers().count() == 1 || contains(model, deployment, node));
         let Some(usage) = KeyUsage::total(own) else { continue };
         let mut keys: Vec<KeyTemplate> = Vec::new();
         let matters = |UsageRow { tally, .. }: &&UsageRow<'_>| {

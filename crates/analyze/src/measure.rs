@@ -56,8 +56,8 @@ pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAcce
                 group: node.group_dir(),
                 name: node.id().to_string(),
                 spec_node: Some(*node),
-                keyspaces: if let AnyNode::Server(deployment, _) = node {
-                    model.keyspaces_in(&deployment.name).collect()
+                keyspaces: if node.deployment.is_server() {
+                    model.keyspaces_in(&node.deployment.name).collect()
                 } else {
                     Vec::new()
                 },

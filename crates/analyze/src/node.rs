@@ -5,7 +5,7 @@ use cachewright_live::{
     ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, SentinelState,
     ServerState,
 };
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Keyspace};
+use cachewright_model::{AnyNode, Deployment, Keyspace};
 use time::OffsetDateTime;
 
 use super::KeyUsage;
@@ -159,9 +159,9 @@ impl MeasuredNode<'_> {
         setting: &str,
         title: impl Into<String>,
     ) -> Diagnostic {
-        let span = self.spec_node.and_then(|declared| match declared {
-            AnyNode::Server(deployment, node) => EffectiveConfig::for_server(deployment, node).span(setting),
-            _ => declared.node().overrides.get(setting)?.origin.span(),
+        let span = self.spec_node.and_then(|declared| match declared.config() {
+            Some(config) => config.span(setting),
+            None => declared.setting(setting)?.origin.span(),
         });
         let diagnostic = self.diagnostic(rule, title);
         Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
@@ -260,7 +260,7 @@ impl MeasuredNode<'_> {
     }
 
     pub(super) fn deployment(&self) -> Option<&Deployment> {
-        if let Some(AnyNode::Server(deployment, _)) = self.spec_node { Some(deployment) } else { None }
+        self.spec_node.map(|node| node.deployment).filter(|deployment| deployment.is_server())
     }
 
     /// Whether the rendered client uses it. Its reads of versions count as hits and misses too.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Level, Literal, Suggestion};
 use cachewright_lint::{apply_lints, check};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Model, NodeGroup, Origin, Setting, SettingValue};
+use cachewright_model::{AnyNode, Model, Origin, Setting, SettingValue};
 use cachewright_servers::value::validate_directive;
 
 use super::NodeAnalysis;
@@ -38,8 +38,9 @@ fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today
             Literal::Lines(_) => return None,
         },
     );
-    let (name, directive, value) = if let AnyNode::Server(deployment, _) = node {
-        let (directive, name) = NodeGroup::from_deployment(deployment).lookup_directive(name)?;
+    let deployment = node.deployment;
+    let (name, directive, value) = if deployment.is_server() {
+        let (directive, name) = deployment.lookup_directive(name)?;
         let validation = validate_directive(directive, &[argument], &deployment.target);
         let Some(value) = validation.value() else { return Some("this build does not start".to_owned()) };
         (name, Some(directive), SettingValue::Value(value.clone()))
@@ -50,11 +51,8 @@ fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today
     let setting =
         Setting { name: name.to_owned(), directive, value, origin, value_span: None, overridden: Vec::new() };
     let mut changed = model.clone();
-    let redis = changed.deployments.iter_mut().map(|deployment| (&deployment.name, &mut deployment.nodes));
-    let memcached = changed.memcached.iter_mut().map(|deployment| (&deployment.name, &mut deployment.nodes));
-    for node in
-        redis.chain(memcached).filter(|(name, _)| name.value == group.value).flat_map(|(_, nodes)| nodes)
-    {
+    let same = changed.deployments.iter_mut().filter(|other| other.owner() == deployment.owner());
+    for node in same.flat_map(|deployment| &mut deployment.nodes) {
         node.overrides.set(setting.clone());
     }
     // Findings that the spec already has are no reason against the setting.

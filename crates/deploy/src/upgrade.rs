@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::edits::is_json;
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, quoted_list};
 use cachewright_lint::Compiled;
 use cachewright_lint::fix::{FixOutcome, diagnostic_key, is_template};
 use cachewright_model::spec::parse::root_key_occurrences;
-use cachewright_model::{Model, SentinelSet, Topology};
-use cachewright_servers::catalog::{Engine, Target, VersionRange, supported_minors};
+use cachewright_model::{Deployment, Model, Topology};
+use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
 
 use crate::diff::UpgradeDiagnostics;
 
@@ -47,41 +47,6 @@ fn quoted(names: &[String]) -> String {
     quoted_list(&names.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// A deployment or a sentinel set.
-struct VersionedGroup<'m> {
-    /// Its name in reports.
-    name: String,
-    /// Its name in the spec.
-    spec_key: &'m str,
-    is_sentinel_set: bool,
-    engine: Engine,
-    versions: VersionRange,
-    /// Where the version is set.
-    version_span: Span,
-}
-
-fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
-    let group = |key, is_sentinels, target: Target, span| VersionedGroup {
-        name: if is_sentinels { SentinelSet::dir_name(key) } else { String::from(key) },
-        spec_key: key,
-        is_sentinel_set: is_sentinels,
-        engine: target.engine,
-        versions: target.versions,
-        version_span: span,
-    };
-    let servers = model
-        .deployments
-        .iter()
-        .map(|deployment| group(&deployment.name.value, false, deployment.target, deployment.version_span));
-    let sentinels =
-        model.sentinels.iter().map(|set| group(&set.name.value, true, set.target, set.version_span));
-    let memcached = model
-        .memcached
-        .iter()
-        .map(|deployment| group(&deployment.name.value, false, deployment.target, deployment.version_span));
-    servers.chain(sentinels).chain(memcached).collect()
-}
-
 /// The edits that upgrade the deployments in `names`, or all compatible ones if `names` is empty.
 pub(crate) fn upgrade_edits(
     compiled: &Compiled,
@@ -89,47 +54,50 @@ pub(crate) fn upgrade_edits(
     names: &[String],
 ) -> Result<Vec<Edit>, UpgradeError> {
     let Some(model) = &compiled.model else { return Ok(Vec::new()) };
-    let all = groups(model);
-    if let Some(unknown) = names.iter().find(|name| !all.iter().any(|group| group.name == **name)) {
-        let known = all.iter().map(|group| group.name.clone()).collect();
+    let all = &model.deployments;
+    if let Some(unknown) =
+        names.iter().find(|name| !all.iter().any(|deployment| deployment.dir_name() == **name))
+    {
+        let known = all.iter().map(Deployment::dir_name).collect();
         return Err(UpgradeError::UnknownDeployment { name: unknown.clone(), known });
     }
-    let mut selected: Vec<_> =
-        all.iter().filter(|group| names.is_empty() || names.contains(&group.name)).collect();
-    let engine = target_engine(to, versions, &selected.iter().map(|group| group.engine).collect())?;
-    selected.retain(|group| match engine {
-        Some(engine) => (group.engine == Engine::Memcached) == (engine == Engine::Memcached),
-        None => is_known_version(group.engine, versions),
+    let mut selected: Vec<&Deployment> =
+        all.iter().filter(|deployment| names.is_empty() || names.contains(&deployment.dir_name())).collect();
+    let engine =
+        target_engine(to, versions, &selected.iter().map(|deployment| deployment.target.engine).collect())?;
+    selected.retain(|deployment| match engine {
+        Some(engine) => deployment.is_memcached() == (engine == Engine::Memcached),
+        None => is_known_version(deployment.target.engine, versions),
     });
     if selected.is_empty() {
         return Err(UpgradeError::NoDeploymentCanRun(versions));
     }
     let mut edits = Vec::new();
-    for group in selected.iter().filter(|group| group.versions != versions) {
-        edits.push(Edit::Replace { span: group.version_span, text: format!("\"{versions}\"") });
+    for deployment in selected.iter().filter(|deployment| deployment.target.versions != versions) {
+        edits.push(Edit::Replace { span: deployment.version_span, text: format!("\"{versions}\"") });
     }
     let Some(engine) = engine else { return Ok(edits) };
-    let must_switch_together = |group: &&VersionedGroup<'_>| {
-        group.engine != engine && (group.is_sentinel_set || has_sentinels(model, group.spec_key))
+    let must_switch_together = |deployment: &&Deployment| {
+        let uses_sentinel =
+            deployment.is_sentinel() || matches!(deployment.topology, Topology::Sentinel { .. });
+        deployment.target.engine != engine && uses_sentinel
     };
-    let is_selected = |group: &VersionedGroup<'_>| selected.iter().any(|other| other.name == group.name);
-    let (included, excluded): (Vec<&VersionedGroup<'_>>, Vec<&VersionedGroup<'_>>) =
-        all.iter().filter(must_switch_together).partition(|group| is_selected(group));
+    let (included, excluded): (Vec<&Deployment>, Vec<&Deployment>) = all
+        .iter()
+        .filter(must_switch_together)
+        .partition(|deployment| selected.iter().any(|other| other.owner() == deployment.owner()));
     if !included.is_empty() && !excluded.is_empty() {
-        let names = included.iter().chain(&excluded).map(|group| group.name.clone()).collect();
+        let names = included.into_iter().chain(excluded).map(Deployment::dir_name).collect();
         return Err(UpgradeError::MustSwitchTogether { engine, names });
     }
-    selected.retain(|group| group.engine != engine);
-    let sets = model
-        .sentinels
-        .iter()
-        .filter(|set| selected.iter().any(|group| group.version_span == set.version_span));
-    for span in sets.filter_map(|set| Some(set.spec.engine?.span)) {
+    selected.retain(|deployment| deployment.target.engine != engine);
+    for span in selected.iter().filter_map(|deployment| deployment.engine_span) {
         edits.push(Edit::Replace { span, text: format!("\"{engine}\"") });
     }
     for from in Engine::ALL {
-        let in_table = |group: &&VersionedGroup<'_>| !group.is_sentinel_set && group.engine == from;
-        let keys: Vec<&str> = selected.iter().copied().filter(in_table).map(|group| group.spec_key).collect();
+        let in_table = |deployment: &&Deployment| deployment.section() == from.name();
+        let keys: Vec<&str> =
+            selected.iter().copied().filter(in_table).map(|deployment| deployment.name.as_str()).collect();
         if !keys.is_empty() {
             let moves_all = keys.len() == all.iter().filter(in_table).count();
             edits.extend(move_deployments(compiled, &keys, moves_all, from, engine)?);
@@ -159,11 +127,6 @@ fn move_deployments(
         }
     }
     Ok(edits)
-}
-
-fn has_sentinels(model: &Model, name: &str) -> bool {
-    let deployment = model.deployments.iter().find(|deployment| deployment.name.value == name);
-    deployment.is_some_and(|deployment| matches!(deployment.topology, Topology::Sentinel { .. }))
 }
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.

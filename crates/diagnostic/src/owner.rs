@@ -19,7 +19,7 @@ impl<N> Owner<N> {
         }
     }
 
-    pub(super) fn map<M>(self, f: impl FnOnce(N) -> M) -> Owner<M> {
+    pub fn map<M>(self, f: impl FnOnce(N) -> M) -> Owner<M> {
         match self {
             Owner::Deployment(name) => Owner::Deployment(f(name)),
             Owner::Sentinels(name) => Owner::Sentinels(f(name)),

@@ -69,9 +69,8 @@ impl Compiled {
             builtin::UNDEFINED_NODE,
         ];
         let Some(model) = &self.model else { return !self.unreadable };
-        let is_empty =
-            model.deployments.is_empty() && model.sentinels.is_empty() && model.memcached.is_empty();
-        is_empty || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
+        model.deployments.is_empty()
+            || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
     }
 
     /// Renders custom templates in memory, without secrets, and adds their errors to the diagnostics.

@@ -7,9 +7,7 @@ use cachewright_diagnostic::{Span, Suggestion};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::spec::Survives;
 use cachewright_model::spec::raw::RawValue;
-use cachewright_model::{
-    Deployment, EffectiveConfig, HostId, Model, Monitor, Node, NodeGroup, SentinelSet, Topology,
-};
+use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Node, Topology};
 
 use super::nodes::{matching_nodes, sentinel_set};
 
@@ -150,7 +148,7 @@ pub(super) fn min_replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128
 /// Whether any node of a deployment needs replicas to accept writes.
 pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
     let requires_replicas = |server: &EffectiveConfig<'_>| min_replicas_to_write(server).is_some();
-    !matching_nodes(NodeGroup::from_deployment(deployment), requires_replicas).is_empty()
+    !matching_nodes(deployment, requires_replicas).is_empty()
 }
 
 /// What a deployment promises to survive.
@@ -177,15 +175,15 @@ pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
 pub(super) const MIN_SENTINELS: usize = 3;
 
 /// The number of sentinels in the spec.
-pub(super) fn sentinel_count(set: &SentinelSet) -> usize {
+pub(super) fn sentinel_count(set: &Deployment) -> usize {
     set.spec.hosts.as_ref().map_or(0, |hosts| hosts.value.len()).max(set.nodes.len())
 }
 
 /// Each Sentinel deployment with its monitor settings and its sentinel set. Skips those with unresolved sentinels.
 pub(super) fn monitored_deployments(
     model: &Model,
-) -> impl Iterator<Item = (&Deployment, &Monitor, &SentinelSet)> {
-    model.deployments.iter().filter_map(|deployment| {
+) -> impl Iterator<Item = (&Deployment, &Monitor, &Deployment)> {
+    model.servers().filter_map(|deployment| {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
         let set = sentinel_set(model, &monitor.sentinel_set.value)?;
         Some((deployment, monitor, set))
@@ -193,7 +191,7 @@ pub(super) fn monitored_deployments(
 }
 
 /// Where the sentinels of a set are listed.
-pub(super) fn sentinel_hosts_span(set: &SentinelSet) -> Span {
+pub(super) fn sentinel_hosts_span(set: &Deployment) -> Span {
     set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span)
 }
 

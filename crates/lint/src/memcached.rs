@@ -1,7 +1,7 @@
 //! Helpers for rules about memcached: the effective options of its servers.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::{HostId, Memcached, Model, Node, Setting};
+use cachewright_model::{Deployment, HostId, Model, Node, Setting};
 use cachewright_servers::catalog::memcached::{OptionFacts, option};
 use cachewright_servers::value::NO_TLS_PREFIX;
 
@@ -10,17 +10,17 @@ use super::access::{Reachability, address_reachability};
 /// A server of a memcached deployment.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MemcachedServer<'m> {
-    pub(super) deployment: &'m Memcached,
+    pub(super) deployment: &'m Deployment,
     pub(super) node: &'m Node,
 }
 
 impl<'m> MemcachedServer<'m> {
     /// Every server whose options are all valid and read as written. Rules would only guess about the others.
     pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
-        let is_valid = |deployment: &&Memcached| {
+        let is_valid = |deployment: &&Deployment| {
             deployment.invalid_settings.is_empty() && deployment.misread_options.is_empty()
         };
-        let deployments = model.memcached.iter().filter(is_valid);
+        let deployments = model.memcached().filter(is_valid);
         deployments.flat_map(|deployment| {
             deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
         })

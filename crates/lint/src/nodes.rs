@@ -5,20 +5,18 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Span, Spanned, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{
-    Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Shard, Topology,
-};
+use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, Shard, Topology};
 use cachewright_servers::text::sysctl::to_dotted_name;
 use cachewright_servers::value::{StartupError, file_rules, tls_startup_error};
 
 /// Groups the nodes that violate a rule by the span that causes it, so that one line gives one diagnostic. No group is
 /// empty.
 pub(super) fn group_by_span<'m>(
-    servers: NodeGroup<'m>,
+    servers: &'m Deployment,
     violation_span: impl Fn(&EffectiveConfig<'m>) -> Option<Span>,
 ) -> BTreeMap<Span, Vec<EffectiveConfig<'m>>> {
     let mut groups: BTreeMap<Span, Vec<EffectiveConfig<'m>>> = BTreeMap::new();
-    for server in EffectiveConfig::for_group(servers) {
+    for server in servers.configs() {
         if let Some(span) = violation_span(&server) {
             groups.entry(span).or_default().push(server);
         }
@@ -27,28 +25,28 @@ pub(super) fn group_by_span<'m>(
 }
 
 pub(super) fn matching_nodes<'m>(
-    servers: NodeGroup<'m>,
+    servers: &'m Deployment,
     predicate: impl Fn(&EffectiveConfig<'m>) -> bool,
 ) -> Vec<EffectiveConfig<'m>> {
-    EffectiveConfig::for_group(servers).filter(predicate).collect()
+    servers.configs().filter(predicate).collect()
 }
 
 /// Combinations of settings that prevent a start, each with the first affected node.
-pub(super) fn startup_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
-    first_node_per_error(servers, |server| file_rules(server, servers.target))
+pub(super) fn startup_errors(servers: &Deployment) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| file_rules(server, &servers.target))
 }
 
 /// Missing TLS settings, each with the first affected node.
-pub(super) fn tls_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
-    first_node_per_error(servers, |server| tls_startup_error(server, servers.target))
+pub(super) fn tls_errors(servers: &Deployment) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| tls_startup_error(server, &servers.target))
 }
 
 fn first_node_per_error<'m, P: IntoIterator<Item = StartupError>>(
-    servers: NodeGroup<'m>,
+    servers: &'m Deployment,
     problems: impl Fn(&EffectiveConfig<'m>) -> P,
 ) -> BTreeMap<StartupError, &'m Node> {
     let mut first = BTreeMap::new();
-    for server in EffectiveConfig::for_group(servers) {
+    for server in servers.configs() {
         for problem in problems(&server) {
             first.entry(problem).or_insert(server.node);
         }
@@ -60,7 +58,7 @@ fn first_node_per_error<'m, P: IntoIterator<Item = StartupError>>(
 pub(super) fn describe_nodes(nodes: &[EffectiveConfig<'_>]) -> String {
     const MAX_LISTED_NODES: usize = 3;
     let Some(first) = nodes.first() else { return String::new() };
-    let servers = first.group;
+    let servers = first.deployment;
     if nodes.len() == servers.nodes.len() {
         return servers.to_string();
     }
@@ -78,10 +76,9 @@ pub(super) fn durable_purpose(deployment: &Deployment) -> Option<Spanned<Purpose
 
 /// Nodes that hold copies of each other's data, starting with the initial primary.
 pub(super) fn replica_sets(deployment: &Deployment) -> Vec<Vec<EffectiveConfig<'_>>> {
-    let servers = NodeGroup::from_deployment(deployment);
-    let server = |index: &usize| servers.nodes.get(*index).map(|node| servers.config_for(node));
+    let server = |index: &usize| deployment.nodes.get(*index).map(|node| deployment.config_for(node));
     match &deployment.topology {
-        Topology::Standalone => EffectiveConfig::for_group(servers).map(|server| vec![server]).collect(),
+        Topology::Standalone => deployment.configs().map(|server| vec![server]).collect(),
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
             let others = (0..servers.nodes.len()).filter(|index| index != primary);
             vec![std::iter::once(*primary).chain(others).filter_map(|index| server(&index)).collect()]
@@ -110,7 +107,7 @@ impl<'m> ServersByMachine<'m> {
     pub(super) fn on_host(&self, host: HostId) -> &[EffectiveConfig<'m>] {
         let nodes = self.nodes.get_or_init(|| {
             let mut machines: BTreeMap<&str, Vec<EffectiveConfig<'_>>> = BTreeMap::new();
-            for server in NodeGroup::all(self.model).flat_map(EffectiveConfig::for_group) {
+            for server in self.model.servers_and_sentinels().flat_map(Deployment::configs) {
                 machines.entry(self.model.machine_address(server.node.host)).or_default().push(server);
             }
             machines
@@ -129,7 +126,7 @@ pub(super) fn kernel_setting<'m>(model: &'m Model, host: HostId, name: &str) -> 
 pub(super) fn deployment_names<'r, 'm: 'r>(
     nodes: impl Iterator<Item = &'r EffectiveConfig<'m>>,
 ) -> Vec<&'m str> {
-    let mut names: Vec<&str> = nodes.map(|server| server.group.name.value.as_str()).collect();
+    let mut names: Vec<&str> = nodes.map(|server| server.deployment.name.value.as_str()).collect();
     names.sort_unstable();
     names.dedup();
     names
@@ -141,9 +138,8 @@ pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
 }
 
 /// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.
-pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m SentinelSet> {
-    let index = model.sentinels.binary_search_by(|set| set.name.value.as_str().cmp(name)).ok()?;
-    let set = model.sentinels.get(index)?;
+pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m Deployment> {
+    let set = model.sentinel_set(name)?;
     let hosts = set.spec.hosts.as_ref()?;
     (set.nodes.len() == hosts.value.len()).then_some(set)
 }

@@ -25,14 +25,9 @@ pub(super) fn applies(model: &Model, diagnostic: &Diagnostic) -> bool {
 }
 
 fn owner_platform(model: &Model, diagnostic: &Diagnostic) -> Option<Platform> {
-    match diagnostic.owner.as_ref()? {
-        Owner::Sentinels(name) => {
-            Some(model.sentinels.iter().find(|set| set.name.value == *name)?.platform())
-        }
-        Owner::Deployment(name) => {
-            let server = model.deployments.iter().find(|deployment| deployment.name.value == *name);
-            let memcached = || model.memcached.iter().find(|deployment| deployment.name.value == *name);
-            server.map(Deployment::platform).or_else(|| Some(memcached()?.platform()))
-        }
-    }
+    let deployment = match diagnostic.owner.as_ref()? {
+        Owner::Sentinels(name) => model.sentinel_set(name),
+        Owner::Deployment(name) => model.deployment(name),
+    };
+    deployment.map(Deployment::platform)
 }

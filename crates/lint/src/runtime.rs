@@ -60,9 +60,9 @@ impl<'m> HostedServer<'m> {
     pub(super) fn new(model: &'m Model) -> Option<Self> {
         let runtime = model.runtime.as_ref()?;
         // The deployments of a sentinel's model are those that it monitors.
-        let program = match (model.sentinels.first(), model.deployments.first()) {
-            (Some(set), _) => Program::Sentinel(EffectiveConfig::for_sentinel(set, set.nodes.first()?)),
-            (_, Some(own)) => Program::Redis(EffectiveConfig::for_server(own, own.nodes.first()?)),
+        let program = match (model.sentinel_sets().next(), model.servers().next()) {
+            (Some(set), _) => Program::Sentinel(EffectiveConfig::new(set, set.nodes.first()?)),
+            (_, Some(own)) => Program::Redis(EffectiveConfig::new(own, own.nodes.first()?)),
             _ => Program::Memcached(MemcachedServer::all(model).next()?),
         };
         Some(HostedServer { model, runtime, program })
@@ -78,7 +78,7 @@ impl<'m> HostedServer<'m> {
 
     /// `None` for memcached and sentinels.
     pub(super) fn redis(&self) -> Option<EffectiveConfig<'m>> {
-        self.config().filter(|config| config.group.deployment.is_some())
+        self.config().filter(|config| config.deployment.is_server())
     }
 
     /// Where the user, and not the image, sets a directive or memcached option.
@@ -93,7 +93,7 @@ impl<'m> HostedServer<'m> {
     /// Whether a directive certainly has no line.
     pub(super) fn is_unset(&self, name: &str) -> bool {
         self.config()
-            .is_some_and(|config| config.setting(name).is_none() && !config.group.has_invalid(&[name]))
+            .is_some_and(|config| config.setting(name).is_none() && !config.deployment.has_invalid(&[name]))
     }
 
     /// `None` if they are unknown.
@@ -115,7 +115,7 @@ impl<'m> HostedServer<'m> {
             Program::Redis(config) | Program::Sentinel(config) => {
                 config.value("bind")?;
                 (
-                    node_reachability(self.model, config.group.shared_settings, config.node),
+                    node_reachability(self.model, &config.deployment.shared_settings, config.node),
                     config.span("bind"),
                 )
             }
@@ -143,15 +143,17 @@ impl<'m> HostedServer<'m> {
         match self.program {
             Program::Memcached(memcached) => Some(memcached.requires_authentication()),
             Program::Redis(config) => {
-                let deployment = config.group.deployment.filter(|own| !has_invalid_auth_settings(own))?;
-                match authentication(deployment, config.node) {
+                if has_invalid_auth_settings(config.deployment) {
+                    return None;
+                }
+                match authentication(config.deployment, config.node) {
                     Authentication::Required(_) => Some(true),
                     Authentication::NotRequired => Some(false),
                     Authentication::Unknown => None,
                 }
             }
             Program::Sentinel(config) => {
-                if self.runtime.declares_default_user || config.group.has_invalid(&["requirepass"]) {
+                if self.runtime.declares_default_user || config.deployment.has_invalid(&["requirepass"]) {
                     return None;
                 }
                 Some(config.setting("requirepass").is_some_and(is_non_empty))
@@ -203,7 +205,7 @@ impl<'m> HostedServer<'m> {
 impl fmt::Display for HostedServer<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = match self.program {
-            Program::Redis(config) | Program::Sentinel(config) => config.group.name.as_str(),
+            Program::Redis(config) | Program::Sentinel(config) => config.deployment.name.as_str(),
             Program::Memcached(memcached) => memcached.deployment_name(),
         };
         write!(f, "`{name}`")

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Owner, Rule, Sources, Span, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Rule, Sources, Span, builtin, closest_match};
 
 use super::Compiled;
 
@@ -25,12 +25,9 @@ pub fn silence(compiled: &mut Compiled, is_silenced: impl Fn(&Diagnostic, &Sourc
 pub(crate) fn silence_in_spec(compiled: &mut Compiled) {
     let mut declarations = BTreeMap::new();
     if let Some(model) = &compiled.model {
-        let names =
-            model.deployments.iter().map(|set| &set.name).chain(model.memcached.iter().map(|set| &set.name));
-        declarations.extend(names.map(|name| (Owner::Deployment(name.value.clone()), name.span)));
-        declarations.extend(
-            model.sentinels.iter().map(|set| (Owner::Sentinels(set.name.value.clone()), set.name.span)),
-        );
+        for deployment in &model.deployments {
+            declarations.insert(deployment.owner().map(str::to_owned), deployment.name.span);
+        }
     }
     silence(compiled, |diagnostic, sources| {
         let declaration = diagnostic.owner.as_ref().and_then(|owner| declarations.get(owner)).copied();

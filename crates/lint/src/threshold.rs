@@ -1,7 +1,7 @@
 //! The common form of rules that compare one setting with a fixed value.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use super::nodes::{describe_nodes, group_by_span};
 
@@ -28,7 +28,7 @@ pub(super) enum Condition {
 impl Threshold {
     /// Checks every Redis and Valkey server, but no sentinels.
     pub(super) fn check(&self, model: &Model, diagnostics: &mut Diagnostics) {
-        self.check_where(model, diagnostics, |server| server.group.deployment.is_some());
+        self.check_where(model, diagnostics, |server| server.deployment.is_server());
     }
 
     /// Checks the servers and sentinels for which `applies` returns true. If the failing value is the server's default,
@@ -39,7 +39,7 @@ impl Threshold {
         diagnostics: &mut Diagnostics,
         applies: impl Fn(&EffectiveConfig<'_>) -> bool,
     ) {
-        for servers in NodeGroup::all(model) {
+        for servers in model.servers_and_sentinels() {
             let violation = |server: &EffectiveConfig<'_>| {
                 if !self.fails(server) || !applies(server) {
                     return None;

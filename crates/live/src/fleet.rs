@@ -6,7 +6,7 @@ use std::path::Path;
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::TlsSpec;
 use cachewright_model::{
-    AnyNode, Model, Node, SecretSource, Setting, SettingValue, Topology, hidden_directives,
+    AnyNode, Model, Node, NodeKind, SecretSource, Setting, SettingValue, hidden_directives,
 };
 use cachewright_servers::text::acl::Sensitive;
 use cachewright_servers::value::Value;
@@ -98,7 +98,7 @@ pub struct LoginOverride {
 
 impl LoginOverride {
     pub fn password_for(&self, node: &AnyNode<'_>) -> Option<&Sensitive<Vec<u8>>> {
-        if matches!(node, AnyNode::Sentinel(..)) && !self.for_sentinels {
+        if node.deployment.is_sentinel() && !self.for_sentinels {
             return None;
         }
         self.password.as_ref()
@@ -139,8 +139,8 @@ pub fn connect_options(
 ) -> Vec<Result<ConnectOptions, Error>> {
     let clients = TlsClients::new(nodes, access);
     let server = |node: &AnyNode<'_>| {
-        if let AnyNode::Memcached(_, node) = node {
-            require_ascii_protocol(node)?;
+        if node.deployment.is_memcached() {
+            require_ascii_protocol(node.node)?;
         }
         if !model.host(node.host()).has_address() {
             return Err(Error::NoEndpoint(node.platform()));
@@ -185,21 +185,22 @@ pub async fn observe_node(
     timeouts: Timeouts,
     without_napi_ids: bool,
 ) -> Result<NodeState, Error> {
-    match node {
-        AnyNode::Server(deployment, _) => {
-            let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let deployment = node.deployment;
+    match deployment.kind {
+        NodeKind::Server => {
+            let in_cluster = deployment.in_cluster();
             let state =
                 observe_server(server, &hidden_directives(&deployment.target), in_cluster, timeouts).await?;
             Ok(NodeState::Server(Box::new(state)))
         }
-        AnyNode::Sentinel(sentinel_set, _) => {
+        NodeKind::Sentinel => {
             let names: Vec<String> = model
-                .monitored_deployments(sentinel_set)
+                .monitored_deployments(deployment)
                 .map(|(_, _, monitor)| monitor.master_name.clone())
                 .collect();
             Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
-        AnyNode::Memcached(..) => {
+        NodeKind::Memcached => {
             let state = observe_memcached(server, without_napi_ids, timeouts).await?;
             Ok(NodeState::Memcached(Box::new(state)))
         }
@@ -219,7 +220,7 @@ fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
 /// A node's address according to the spec, with its TLS port if it has one.
 pub fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
     let host = model.host(node.host()).address.value.clone();
-    let protocol = if matches!(node, AnyNode::Memcached(..)) { Protocol::Memcached } else { Protocol::Redis };
+    let protocol = if node.deployment.is_memcached() { Protocol::Memcached } else { Protocol::Redis };
     Address { protocol, host, port: node.client_port() }
 }
 
@@ -312,9 +313,10 @@ impl<'m> DeclaredTls<'m> {
 
 /// `None` if the node does not use TLS.
 fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
-    match node {
-        AnyNode::Memcached(_, node) => DeclaredTls::from_memcached(node),
-        AnyNode::Server(..) | AnyNode::Sentinel(..) => node.tls().map(|tls| DeclaredTls::from_spec(tls)),
+    if node.deployment.is_memcached() {
+        DeclaredTls::from_memcached(node.node)
+    } else {
+        node.tls().map(|tls| DeclaredTls::from_spec(tls))
     }
 }
 

@@ -1,9 +1,7 @@
 //! Chooses each node's login: from the command line, or else from the spec.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Deployment, Login, Node, Sentinel, SentinelSet, Setting, SettingValue, User,
-};
+use cachewright_model::{AnyNode, Deployment, Login, Node, NodeKind, Setting, SettingValue, User};
 use cachewright_servers::catalog::sentinel::behaviour;
 use cachewright_servers::text::acl::Sensitive;
 
@@ -60,16 +58,17 @@ impl LoginSource {
 /// Shells often export `REDISCLI_AUTH` for one server or another. So it only counts for a user that the command line names,
 /// or if the spec's password for the default user is not at hand.
 pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<LoginSource> {
-    let (login, users) = match node {
-        AnyNode::Server(deployment, node) => (server_login(deployment, node, access), &deployment.users),
-        AnyNode::Sentinel(set, node) => (sentinel_login(set, node, access)?, &set.users),
-        AnyNode::Memcached(..) => return None,
+    let deployment = node.deployment;
+    let login = match deployment.kind {
+        NodeKind::Server => server_login(deployment, node.node, access),
+        NodeKind::Sentinel => sentinel_login(deployment, node.node, access)?,
+        NodeKind::Memcached => return None,
     };
     let lacks_password = match login.password {
         PasswordSource::Missing(_) => true,
         // The spec may have only its hash.
         PasswordSource::Undeclared => {
-            users.iter().any(|user| user.name.value == DEFAULT_USER && !user.passwords.is_empty())
+            deployment.users.iter().any(|user| user.name.value == DEFAULT_USER && !user.passwords.is_empty())
         }
         PasswordSource::Override | PasswordSource::Spec(_) => false,
     };
@@ -101,8 +100,8 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
 /// choose between the observer and the default user.
 fn sentinel_login(
-    sentinel_set: &SentinelSet,
-    sentinel: &Sentinel,
+    sentinel_set: &Deployment,
+    sentinel: &Node,
     access: &FleetAccess<'_>,
 ) -> Option<LoginSource> {
     let from_cli = access.login.as_ref();

@@ -1,7 +1,7 @@
 //! Resolves selectors such as `sessions`, `sessions/cache-a1` and `@cache-a1` to nodes.
 
 use cachewright_diagnostic::closest_match;
-use cachewright_model::{AnyNode, Model, SentinelSet};
+use cachewright_model::{AnyNode, Deployment, Model};
 
 /// Why selectors do not resolve to nodes.
 #[derive(Debug, thiserror::Error)]
@@ -17,7 +17,8 @@ pub enum SelectError {
 /// The selected nodes, in spec order. An empty list selects all nodes.
 pub fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, SelectError> {
     // A managed service has one address, so its first node stands for all.
-    let is_hidden = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, node) if deployment.managed.is_some() && deployment.nodes[0].id != node.id);
+    let is_hidden =
+        |node: &AnyNode<'_>| node.deployment.managed.is_some() && node.deployment.nodes[0].id != *node.id();
     let all: Vec<AnyNode<'m>> = AnyNode::all(model).filter(|node| !is_hidden(node)).collect();
     if all.is_empty() {
         return Err(SelectError::NoServers);
@@ -41,13 +42,10 @@ pub fn nodes_with_sentinels<'m>(
     model: &'m Model,
     selectors: &[String],
 ) -> Result<Vec<AnyNode<'m>>, SelectError> {
-    let sentinel_sets = model.sentinels.iter().filter(|sentinel_set| {
+    let sentinel_sets = model.sentinel_sets().filter(|sentinel_set| {
         model.monitored_deployments(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name))
     });
-    let selectors: Vec<String> = sentinel_sets
-        .map(|sentinel_set| SentinelSet::dir_name(&sentinel_set.name))
-        .chain(selectors.to_vec())
-        .collect();
+    let selectors: Vec<String> = sentinel_sets.map(Deployment::dir_name).chain(selectors.to_vec()).collect();
     nodes(model, &selectors)
 }
 

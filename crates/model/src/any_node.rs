@@ -1,4 +1,4 @@
-//! A server of any kind, for code that handles all of them.
+//! A node together with its deployment.
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;
@@ -6,16 +6,14 @@ use cachewright_servers::catalog::Target;
 use super::effective_config::EffectiveConfig;
 use super::service::Service;
 use super::settings::Setting;
-use super::topology::{Deployment, HostId, Memcached, Model, Node, NodeId, Sentinel, SentinelSet};
+use super::topology::{Deployment, HostId, Model, Node, NodeId, NodeKind};
 use crate::spec::{ContainerSpec, Platform, TlsSpec};
 
-/// A node with the deployment or sentinel set that contains it.
+/// A node of any kind, with the deployment that contains it.
 #[derive(Debug, Clone, Copy)]
-pub enum AnyNode<'m> {
-    /// A Redis or Valkey server.
-    Server(&'m Deployment, &'m Node),
-    Sentinel(&'m SentinelSet, &'m Sentinel),
-    Memcached(&'m Memcached, &'m Node),
+pub struct AnyNode<'m> {
+    pub deployment: &'m Deployment,
+    pub node: &'m Node,
 }
 
 /// Why a name does not identify exactly one node.
@@ -30,15 +28,16 @@ pub enum NodeLookupError {
 }
 
 impl<'m> AnyNode<'m> {
+    pub fn new(deployment: &'m Deployment, node: &'m Node) -> Self {
+        AnyNode { deployment, node }
+    }
+
     /// All nodes: Redis and Valkey first, then sentinels, then memcached.
     pub fn all(model: &'m Model) -> impl Iterator<Item = AnyNode<'m>> {
-        let servers =
-            model.deployments.iter().flat_map(|d| d.nodes.iter().map(move |node| AnyNode::Server(d, node)));
-        let sentinels =
-            model.sentinels.iter().flat_map(|s| s.nodes.iter().map(move |node| AnyNode::Sentinel(s, node)));
-        let memcached =
-            model.memcached.iter().flat_map(|d| d.nodes.iter().map(move |node| AnyNode::Memcached(d, node)));
-        servers.chain(sentinels).chain(memcached)
+        model
+            .deployments
+            .iter()
+            .flat_map(|deployment| deployment.nodes.iter().map(move |node| AnyNode { deployment, node }))
     }
 
     /// Finds a node by `NODE` or `DEPLOYMENT/NODE`.
@@ -71,42 +70,31 @@ impl<'m> AnyNode<'m> {
 
     /// The deployment or sentinel set whose `lints` apply to it.
     pub fn owner(&self) -> Owner<&str> {
-        match self {
-            AnyNode::Sentinel(sentinel_set, _) => Owner::Sentinels(&sentinel_set.name.value),
-            _ => Owner::Deployment(&self.group_name().value),
-        }
+        self.deployment.owner()
+    }
+
+    pub fn kind(&self) -> NodeKind {
+        self.deployment.kind
     }
 
     pub fn target(&self) -> &'m Target {
-        match self {
-            AnyNode::Server(deployment, _) => &deployment.target,
-            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.target,
-            AnyNode::Memcached(deployment, _) => &deployment.target,
-        }
+        &self.deployment.target
     }
 
     pub fn platform(&self) -> Platform {
-        match self {
-            AnyNode::Server(deployment, _) => deployment.platform(),
-            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.platform(),
-            AnyNode::Memcached(deployment, _) => deployment.platform(),
-        }
+        self.deployment.platform()
     }
 
     pub fn container(&self) -> Option<&'m Spanned<ContainerSpec>> {
-        match self {
-            AnyNode::Server(deployment, _) => deployment.spec.container.as_ref(),
-            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.spec.container.as_ref(),
-            AnyNode::Memcached(deployment, _) => deployment.spec.container.as_ref(),
-        }
+        self.deployment.spec.container.as_ref()
     }
 
     /// The size of its volume on Kubernetes in bytes. It does not follow from `maxmemory`, because it cannot change.
     pub fn volume_size(&self) -> Option<u64> {
-        let default = match self {
-            AnyNode::Server(..) => 10 << 30,
-            AnyNode::Sentinel(..) => 1 << 30,
-            AnyNode::Memcached(..) => return None,
+        let default = match self.kind() {
+            NodeKind::Server => 10 << 30,
+            NodeKind::Sentinel => 1 << 30,
+            NodeKind::Memcached => return None,
         };
         Some(
             self.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0),
@@ -119,46 +107,36 @@ impl<'m> AnyNode<'m> {
     }
 
     pub fn service(&self) -> &'m Service {
-        match self {
-            AnyNode::Server(deployment, _) => &deployment.service,
-            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.service,
-            AnyNode::Memcached(deployment, _) => &deployment.service,
-        }
+        &self.deployment.service
     }
 
     /// `None` for memcached.
     pub fn config(&self) -> Option<EffectiveConfig<'m>> {
-        match *self {
-            AnyNode::Server(deployment, node) => Some(EffectiveConfig::for_server(deployment, node)),
-            AnyNode::Sentinel(sentinel_set, node) => Some(EffectiveConfig::for_sentinel(sentinel_set, node)),
-            AnyNode::Memcached(..) => None,
+        if self.deployment.is_memcached() {
+            None
+        } else {
+            Some(EffectiveConfig::new(self.deployment, self.node))
         }
     }
 
     /// The ports that it accepts clients on, starting with [`Node::port`].
     pub fn ports(&self) -> Vec<u16> {
-        let tls = Some(self.client_port()).filter(|port| *port != self.node().port);
-        std::iter::once(self.node().port).chain(tls).collect()
+        let tls = Some(self.client_port()).filter(|port| *port != self.node.port);
+        std::iter::once(self.node.port).chain(tls).collect()
     }
 
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.
     pub fn group_dir(&self) -> String {
-        match self {
-            AnyNode::Server(deployment, _) => deployment.name.value.clone(),
-            AnyNode::Sentinel(sentinel_set, _) => SentinelSet::dir_name(&sentinel_set.name.value),
-            AnyNode::Memcached(deployment, _) => deployment.name.value.clone(),
-        }
+        self.deployment.dir_name()
     }
 
     pub fn node(&self) -> &'m Node {
-        match self {
-            AnyNode::Server(_, node) | AnyNode::Sentinel(_, node) | AnyNode::Memcached(_, node) => node,
-        }
+        self.node
     }
 
     /// The name within its deployment or sentinel set.
     pub fn id(&self) -> &'m NodeId {
-        &self.node().id
+        &self.node.id
     }
 
     /// The full name, `sessions/cache-a1`.
@@ -167,38 +145,26 @@ impl<'m> AnyNode<'m> {
     }
 
     pub fn host(&self) -> HostId {
-        self.node().host
+        self.node.host
     }
 
     /// The name of the deployment or sentinel set, with the span of its declaration.
     pub fn group_name(&self) -> &'m Spanned<String> {
-        match self {
-            AnyNode::Server(deployment, _) => &deployment.name,
-            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.name,
-            AnyNode::Memcached(deployment, _) => &deployment.name,
-        }
+        &self.deployment.name
     }
 
-    /// Looks up a redis.conf directive. Always `None` for memcached.
+    /// Looks up a redis.conf directive or a memcached option.
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
-        match *self {
-            AnyNode::Server(deployment, node) => deployment.setting(node, name),
-            AnyNode::Sentinel(sentinel_set, node) => sentinel_set.setting(node, name),
-            AnyNode::Memcached(..) => None,
-        }
+        self.deployment.setting(self.node, name)
     }
 
     /// The port to connect to: the one for TLS, if it has one.
     pub fn client_port(&self) -> u16 {
-        self.tls().and(self.setting("tls-port")).and_then(Setting::port).unwrap_or(self.node().port)
+        self.tls().and(self.setting("tls-port")).and_then(Setting::port).unwrap_or(self.node.port)
     }
 
     /// The TLS table of its deployment or sentinel set, if it uses TLS.
     pub fn tls(&self) -> Option<&'m Spanned<TlsSpec>> {
-        match self {
-            AnyNode::Server(deployment, _) => deployment.tls.and(deployment.spec.tls.as_ref()),
-            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.tls.and(sentinel_set.spec.tls.as_ref()),
-            AnyNode::Memcached(..) => None,
-        }
+        self.deployment.tls.and(self.deployment.spec.tls.as_ref())
     }
 }

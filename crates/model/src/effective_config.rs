@@ -1,81 +1,29 @@
 //! The effective settings of a server: the spec's value under any of the directive's aliases, or else the version's
 //! default.
 
-use std::collections::BTreeSet;
-
-use cachewright_diagnostic::{Owner, Span, Spanned};
-use cachewright_servers::catalog::{Directive, Target, directive, sentinel};
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_servers::catalog::{Directive, directive, sentinel};
 use cachewright_servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 
-use crate::spec::TlsSpec;
-use crate::{Deployment, Model, Node, SentinelSet, Setting, SettingValue, Settings, Topology};
-
-/// A common view of a Redis or Valkey deployment and a sentinel set.
-#[derive(Debug, Clone, Copy)]
-pub struct NodeGroup<'m> {
-    pub name: &'m Spanned<String>,
-    pub target: &'m Target,
-    pub version_span: Span,
-    pub shared_settings: &'m Settings,
-    pub nodes: &'m [Node],
-    pub invalid_settings: &'m BTreeSet<String>,
-    /// TLS as declared in the spec, whether or not the build supports it.
-    pub tls_spec: Option<&'m Spanned<TlsSpec>>,
-    pub build_tls: Option<Spanned<bool>>,
-    pub deployment: Option<&'m Deployment>,
-    defaults: &'static Defaults,
-}
+use crate::{Deployment, Node, Setting, SettingValue};
 
 /// The directive that [`EffectiveConfig::output_limits`] reads.
 pub const OUTPUT_LIMITS: &str = "client-output-buffer-limit";
 
-impl<'m> NodeGroup<'m> {
-    /// Every deployment of Redis and Valkey, then every set of sentinels.
-    pub fn all(model: &'m Model) -> impl Iterator<Item = NodeGroup<'m>> {
-        let deployments = model.deployments.iter().map(NodeGroup::from_deployment);
-        deployments.chain(model.sentinels.iter().map(NodeGroup::from_sentinels))
+/// These read the directives of redis.conf, so they are for servers and sentinels.
+impl Deployment {
+    pub fn config_for<'m>(&'m self, node: &'m Node) -> EffectiveConfig<'m> {
+        EffectiveConfig::new(self, node)
     }
 
-    pub fn from_deployment(deployment: &'m Deployment) -> Self {
-        let build = deployment.spec.build.as_ref();
-        NodeGroup {
-            name: &deployment.name,
-            target: &deployment.target,
-            version_span: deployment.version_span,
-            shared_settings: &deployment.shared_settings,
-            nodes: &deployment.nodes,
-            invalid_settings: &deployment.invalid_settings,
-            tls_spec: deployment.spec.tls.as_ref(),
-            build_tls: build.and_then(|build| build.tls),
-            deployment: Some(deployment),
-            defaults: Defaults::for_versions(deployment.target, deployment.target.versions),
-        }
+    /// The configuration of each node.
+    pub fn configs(&self) -> impl Iterator<Item = EffectiveConfig<'_>> + Clone {
+        let defaults = self.defaults();
+        self.nodes.iter().map(move |node| EffectiveConfig { deployment: self, node, defaults })
     }
 
-    fn from_sentinels(set: &'m SentinelSet) -> Self {
-        let build = set.spec.build.as_ref();
-        NodeGroup {
-            name: &set.name,
-            target: &set.target,
-            version_span: set.version_span,
-            shared_settings: &set.shared_settings,
-            nodes: &set.nodes,
-            invalid_settings: &set.invalid_settings,
-            tls_spec: set.spec.tls.as_ref(),
-            build_tls: build.and_then(|build| build.tls),
-            deployment: None,
-            defaults: Defaults::for_versions(set.target, set.target.versions),
-        }
-    }
-
-    /// The owner of findings about these servers.
-    pub fn owner(&self) -> Owner<&'m str> {
-        let name = self.name.value.as_str();
-        if self.deployment.is_some() { Owner::Deployment(name) } else { Owner::Sentinels(name) }
-    }
-
-    pub fn config_for(&self, node: &'m Node) -> EffectiveConfig<'m> {
-        EffectiveConfig { group: *self, node }
+    fn defaults(&self) -> &'static Defaults {
+        Defaults::for_versions(self.target, self.target.versions)
     }
 
     /// Looks up a directive by any alias, and returns it with its canonical name in the target version.
@@ -93,13 +41,12 @@ impl<'m> NodeGroup<'m> {
                 && directive(self.target, name).is_none()
                 && sentinel::directive(self.target, name).is_none()
         };
-        self.deployment.is_some_and(|deployment| deployment.spec_partially_parsed)
-            || self.invalid_settings.iter().any(misspelled)
+        self.spec_partially_parsed || self.invalid_settings.iter().any(misspelled)
     }
 
     /// Whether a setting just repeats the default.
     pub fn is_default(&self, setting: &Setting) -> bool {
-        let default = setting.directive.and_then(|directive| self.defaults.get(directive));
+        let default = setting.directive.and_then(|directive| self.defaults().get(directive));
         matches!(&setting.value, SettingValue::Value(value) if Some(value) == default)
     }
 
@@ -109,64 +56,45 @@ impl<'m> NodeGroup<'m> {
     }
 
     /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
-    pub fn find_eviction_policy(self, prefix: &str) -> Option<Spanned<&'static str>> {
-        EffectiveConfig::for_group(self)
-            .filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0))
-            .find_map(|server| {
+    pub fn find_eviction_policy(&self, prefix: &str) -> Option<Spanned<&'static str>> {
+        self.configs().filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0)).find_map(
+            |server| {
                 let policy =
                     server.enum_value("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
                 Some(Spanned::new(policy, server.setting_or_node_span("maxmemory-policy")))
-            })
-    }
-
-    pub fn in_cluster(&self) -> bool {
-        self.deployment.is_some_and(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
-    }
-}
-
-/// The name of a deployment or a sentinel set for messages: `sessions`, or the sentinels `main`.
-impl std::fmt::Display for NodeGroup<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let prefix = if self.deployment.is_none() { "the sentinels " } else { "" };
-        write!(f, "{prefix}`{}`", self.name.value)
+            },
+        )
     }
 }
 
 /// The effective configuration of one server or sentinel.
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveConfig<'m> {
-    pub group: NodeGroup<'m>,
+    pub deployment: &'m Deployment,
     pub node: &'m Node,
+    defaults: &'static Defaults,
 }
 
 impl<'m> EffectiveConfig<'m> {
-    pub fn for_server(deployment: &'m Deployment, node: &'m Node) -> Self {
-        NodeGroup::from_deployment(deployment).config_for(node)
-    }
-
-    pub fn for_sentinel(set: &'m SentinelSet, node: &'m Node) -> Self {
-        NodeGroup::from_sentinels(set).config_for(node)
-    }
-
-    pub fn for_group(group: NodeGroup<'m>) -> impl Iterator<Item = EffectiveConfig<'m>> {
-        group.nodes.iter().map(move |node| group.config_for(node))
+    pub fn new(deployment: &'m Deployment, node: &'m Node) -> Self {
+        EffectiveConfig { deployment, node, defaults: deployment.defaults() }
     }
 
     /// Looks up an explicit or derived setting by any of the directive's aliases.
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
         // Settings of modules are not in the catalog.
-        let name = self.group.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
-        self.node.overrides.get(name).or_else(|| self.group.shared_settings.get(name))
+        let name = self.deployment.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
+        self.node.overrides.get(name).or_else(|| self.deployment.shared_settings.get(name))
     }
 
     /// All explicit and derived settings.
     pub fn settings(&self) -> impl Iterator<Item = &'m Setting> + use<'m> {
-        self.group.shared_settings.with_overrides(&self.node.overrides)
+        self.deployment.shared_settings.with_overrides(&self.node.overrides)
     }
 
     /// Whether the version has the directive.
     pub fn supports(&self, name: &str) -> bool {
-        self.group.lookup_directive(name).is_some()
+        self.deployment.lookup_directive(name).is_some()
     }
 
     /// The span of the setting's key; `None` if the server's default applies.
@@ -188,23 +116,18 @@ impl<'m> EffectiveConfig<'m> {
     /// dropped by a parse error, is a secret or a list of lines, if the version does not have the directive, or if the
     /// default differs between the versions.
     pub fn value(&self, name: &str) -> Option<&'m Value> {
-        let (directive, canonical) = self.group.lookup_directive(name)?;
-        if self.group.has_invalid(&[canonical, "config", "profiles"]) {
+        let (directive, canonical) = self.deployment.lookup_directive(name)?;
+        if self.deployment.has_invalid(&[canonical, "config", "profiles"]) {
             return None;
         }
         match self.setting(canonical).map(|setting| &setting.value) {
             Some(SettingValue::Value(value)) => Some(value),
             Some(_) => None,
-            None if self.group.may_have_dropped_settings() => None,
-            None if self
-                .group
-                .deployment
-                .and_then(|own| own.managed.as_ref())
-                .is_some_and(|managed| !managed.controls(directive)) =>
-            {
+            None if self.deployment.may_have_dropped_settings() => None,
+            None if self.deployment.managed.as_ref().is_some_and(|managed| !managed.controls(directive)) => {
                 None
             }
-            None => self.group.defaults.get(directive),
+            None => self.defaults.get(directive),
         }
     }
 
@@ -219,7 +142,7 @@ impl<'m> EffectiveConfig<'m> {
             _ => None,
         };
         let set = self.value(OUTPUT_LIMITS).and_then(limits)?;
-        let default = self.group.defaults.get(directive(self.group.target, OUTPUT_LIMITS)?);
+        let default = self.defaults.get(directive(self.deployment.target, OUTPUT_LIMITS)?);
         Some(default.and_then(limits).map_or(set, |default| set.or(default)))
     }
 

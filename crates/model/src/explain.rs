@@ -6,7 +6,7 @@ use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
 use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
 
 use super::lower::last_known_version;
-use super::{AnyNode, Deployment, Model, Monitor, Node, SentinelSet, Setting, Topology};
+use super::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Setting, Topology};
 use crate::spec::SecretRef;
 
 /// The value of one setting on one node, and where it came from.
@@ -73,25 +73,16 @@ pub struct Explainer<'m> {
 impl<'m> Explainer<'m> {
     /// Every setting that is set in the spec or derived from it.
     pub fn all(&self) -> Vec<Explanation<'m>> {
-        let explain = |setting| self.explain_setting(setting);
-        match self.node {
-            AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
-            AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
-            AnyNode::Sentinel(sentinel_set, node) => {
-                let globals = sentinel_set
-                    .global_directives_for(node)
-                    .into_iter()
-                    .map(|setting| explain_sentinel_setting(setting, None));
-                let per_primary =
-                    self.model.monitored_deployments(sentinel_set).flat_map(|(_, _, monitor)| {
-                        monitor
-                            .settings
-                            .list()
-                            .map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
-                    });
-                sentinel_set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
-            }
-        }
+        let AnyNode { deployment, node } = self.node;
+        let own = deployment.settings(node).map(|setting| self.explain_setting(setting));
+        let globals = deployment
+            .global_directives_for(node)
+            .into_iter()
+            .map(|setting| explain_sentinel_setting(setting, None));
+        let per_primary = self.model.monitored_deployments(deployment).flat_map(|(_, _, monitor)| {
+            monitor.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
+        });
+        own.chain(globals).chain(per_primary).collect()
     }
 
     /// One setting, by any of its aliases. A per-primary Sentinel setting has one explanation for each monitored
@@ -100,14 +91,15 @@ impl<'m> Explainer<'m> {
     /// # Errors
     /// If the node's version has no such setting.
     pub fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
-        if let AnyNode::Sentinel(sentinel_set, node) = self.node
-            && let Some(explanations) = self.sentinel_directive(sentinel_set, node, name)
+        let AnyNode { deployment, node } = self.node;
+        if deployment.is_sentinel()
+            && let Some(explanations) = self.sentinel_directive(deployment, node, name)
         {
             return Ok(explanations);
         }
-        Ok(vec![match self.node {
-            AnyNode::Memcached(_, node) => self.memcached_option(node, name)?,
-            AnyNode::Server(..) | AnyNode::Sentinel(..) => self.directive(name)?,
+        Ok(vec![match deployment.kind {
+            NodeKind::Memcached => self.memcached_option(node, name)?,
+            NodeKind::Server | NodeKind::Sentinel => self.directive(name)?,
         }])
     }
 
@@ -127,12 +119,12 @@ impl<'m> Explainer<'m> {
         let facts = directive
             .at(last_known_version(target))
             .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
-        let source = match self.node {
-            AnyNode::Server(deployment, node) if directive.name == "replicaof" => {
-                let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
-                SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
-            }
-            _ => self.invalid_or_unset(facts.name, facts.default),
+        let AnyNode { deployment, node } = self.node;
+        let source = if deployment.is_server() && directive.name == "replicaof" {
+            let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
+            SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
+        } else {
+            self.invalid_or_unset(facts.name, facts.default)
         };
         Ok(Explanation { key: ExplainedKey::Plain(facts.name), source })
     }
@@ -155,7 +147,7 @@ impl<'m> Explainer<'m> {
     /// Returns `None` if `name` is not a `sentinel …` directive.
     fn sentinel_directive(
         &self,
-        sentinel_set: &'m SentinelSet,
+        sentinel_set: &'m Deployment,
         node: &Node,
         name: &str,
     ) -> Option<Vec<Explanation<'m>>> {
@@ -186,7 +178,7 @@ impl<'m> Explainer<'m> {
     fn per_primary(
         &self,
         facts: &'static SentinelFacts,
-        sentinel_set: &'m SentinelSet,
+        sentinel_set: &'m Deployment,
         deployment: &'m Deployment,
         monitor: &'m Monitor,
     ) -> Option<Explanation<'m>> {
@@ -226,12 +218,7 @@ impl<'m> Explainer<'m> {
     }
 
     fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
-        let invalid = match self.node {
-            AnyNode::Server(deployment, _) => &deployment.invalid_settings,
-            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.invalid_settings,
-            AnyNode::Memcached(deployment, _) => &deployment.invalid_settings,
-        };
-        if invalid.contains(name) {
+        if self.node.deployment.invalid_settings.contains(name) {
             self.invalid(self.node.group_name(), name)
         } else {
             SettingSource::Unset { default }

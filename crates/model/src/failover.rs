@@ -1,6 +1,6 @@
 //! Which nodes replicate from which, and which of them can take over.
 
-use crate::{Deployment, Node, NodeGroup, Topology};
+use crate::{Deployment, Node, Topology};
 
 /// A primary and its replicas, as indexes in [`Deployment::nodes`].
 pub fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
@@ -18,12 +18,11 @@ pub fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
 
 /// Whether a replica can be promoted automatically.
 pub fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
-    let servers = NodeGroup::from_deployment(deployment);
     match &deployment.topology {
         Topology::Cluster { .. } => {
-            !servers.config_for(node).bool_equals("cluster-replica-no-failover", true)
+            !deployment.config_for(node).bool_equals("cluster-replica-no-failover", true)
         }
-        _ => servers.config_for(node).configured_integer("replica-priority") != Some(0),
+        _ => deployment.config_for(node).configured_integer("replica-priority") != Some(0),
     }
 }
 

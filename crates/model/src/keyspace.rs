@@ -150,7 +150,7 @@ impl Model {
 
     /// Each keyspace on Redis or Valkey, with its deployment.
     pub fn keyspaces_with_deployments(&self) -> impl Iterator<Item = (&Keyspace, &Deployment)> {
-        self.deployments.iter().flat_map(|deployment| {
+        self.servers().flat_map(|deployment| {
             self.keyspaces_in(&deployment.name).map(move |keyspace| (keyspace, deployment))
         })
     }
@@ -158,7 +158,7 @@ impl Model {
     /// The users with keyspaces, by name. Users with the same name in several deployments share a client.
     pub fn applications(&self) -> BTreeMap<&str, Vec<Application<'_>>> {
         let mut all: BTreeMap<&str, Vec<Application<'_>>> = BTreeMap::new();
-        for deployment in &self.deployments {
+        for deployment in self.servers() {
             for (name, spec) in deployment.spec.users.iter() {
                 let grants = Grant::all(spec, &deployment.name, &self.keyspaces);
                 if !grants.is_empty()

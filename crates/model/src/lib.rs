@@ -5,8 +5,8 @@
 //! Whether the whole makes sense is up to the rules in `cachewright-lint`, and only a [`Checked`] model is rendered. This
 //! crate does no I/O: the caller supplies the files through a [`spec::FileReader`].
 //!
-//! A model has [`Host`]s, [`Deployment`]s, [`SentinelSet`]s and [`Memcached`] deployments, each of the last three with its
-//! [`Node`]s. Every [`Setting`] knows its [`Origin`]. [`EffectiveConfig`] is the one view of the settings in effect: the
+//! A model has [`Host`]s and [`Deployment`]s. A deployment has [`Node`]s of one [`NodeKind`]: servers, sentinels or
+//! memcached. Every [`Setting`] knows its [`Origin`]. [`EffectiveConfig`] is the one view of the settings in effect: the
 //! spec's value, or else the version's default.
 //!
 //! ```
@@ -33,7 +33,7 @@
 //! assert!(!diagnostics.has_errors());
 //!
 //! let sessions = &model.deployments[0];
-//! let config = EffectiveConfig::for_server(sessions, &sessions.nodes[0]);
+//! let config = EffectiveConfig::new(sessions, &sessions.nodes[0]);
 //! assert_eq!(config.bytes("maxmemory"), Some(1 << 30));
 //! assert_eq!(config.enum_value("maxmemory-policy"), Some("noeviction"));
 //! ```
@@ -102,7 +102,7 @@ pub mod users;
 pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
 pub use self::checked::Checked;
-pub use self::effective_config::{EffectiveConfig, NodeGroup, OUTPUT_LIMITS};
+pub use self::effective_config::{EffectiveConfig, OUTPUT_LIMITS};
 pub use self::expected::{
     ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, listed_config, readable_config,
 };
@@ -118,7 +118,7 @@ pub use self::service::Service;
 pub use self::settings::{Setting, SettingValue, Settings};
 pub(crate) use self::topology::ShardMember;
 pub use self::topology::{
-    Deployment, Host, HostId, Login, Memcached, Model, Monitor, Node, NodeId, Sentinel, SentinelSet, Shard,
-    ShardId, SlotRange, Slots, Tls, Topology, User, is_loopback,
+    Deployment, Host, HostId, Login, Model, Monitor, Node, NodeId, NodeKind, Shard, ShardId, SlotRange,
+    Slots, Tls, Topology, User, is_loopback, sentinels_dir,
 };
 pub use self::unknown::{Unknown, UnknownScope};

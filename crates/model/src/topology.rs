@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use cachewright_diagnostic::{Span, Spanned};
+use cachewright_diagnostic::{Owner, Span, Spanned};
 use cachewright_servers::catalog::{Target, acl};
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
@@ -16,11 +16,10 @@ use super::service::Service;
 use super::settings::{Setting, SettingValue, Settings};
 use super::users::{Permissions, evaluate_rules};
 use crate::spec::{
-    HostSpec, Lint, McpSpec, MemcachedSpec, NameMap, PinRole, Platform, Purpose, RedisSpec, SecretRef,
-    SentinelsSpec, UserPassword,
+    DeploymentSpec, HostSpec, Lint, McpSpec, NameMap, PinRole, Platform, Purpose, SecretRef, UserPassword,
 };
 
-/// A resolved spec. All lists are sorted by name.
+/// A resolved spec. Lists are sorted by name.
 #[derive(Debug, Clone)]
 pub struct Model {
     /// False if the model was built from a server's own configuration files.
@@ -34,10 +33,8 @@ pub struct Model {
     pub namespace: Option<Spanned<String>>,
     /// The declared ones, and one for each node on another platform.
     pub hosts: Vec<Host>,
-    /// Redis and Valkey deployments.
+    /// Those of Redis and Valkey first, then the sentinel sets, then those of memcached.
     pub deployments: Vec<Deployment>,
-    pub sentinels: Vec<SentinelSet>,
-    pub memcached: Vec<Memcached>,
     /// Only the keyspaces without errors.
     pub keyspaces: Vec<Keyspace>,
     pub templates: CustomTemplates,
@@ -65,22 +62,56 @@ impl Model {
         }
     }
 
+    /// The deployments of Redis and Valkey.
+    pub fn servers(&self) -> impl Iterator<Item = &Deployment> + Clone {
+        self.deployments.iter().filter(|deployment| deployment.is_server())
+    }
+
+    pub fn sentinel_sets(&self) -> impl Iterator<Item = &Deployment> + Clone {
+        self.deployments.iter().filter(|deployment| deployment.is_sentinel())
+    }
+
+    pub fn memcached(&self) -> impl Iterator<Item = &Deployment> + Clone {
+        self.deployments.iter().filter(|deployment| deployment.is_memcached())
+    }
+
+    /// The deployments whose settings are those of redis.conf.
+    pub fn servers_and_sentinels(&self) -> impl Iterator<Item = &Deployment> + Clone {
+        self.deployments.iter().filter(|deployment| !deployment.is_memcached())
+    }
+
+    /// The deployments that store keys: all but the sentinel sets.
+    pub fn stores(&self) -> impl Iterator<Item = &Deployment> + Clone {
+        self.deployments.iter().filter(|deployment| !deployment.is_sentinel())
+    }
+
+    /// Looks up a deployment of Redis, Valkey or memcached. A sentinel set may have the same name as one of them.
+    pub fn deployment(&self, name: &str) -> Option<&Deployment> {
+        self.stores().find(|deployment| deployment.name.value == name)
+    }
+
+    pub fn sentinel_set(&self, name: &str) -> Option<&Deployment> {
+        self.sentinel_sets().find(|set| set.name.value == name)
+    }
+
     pub fn clusters(&self) -> impl Iterator<Item = &Deployment> {
-        self.deployments.iter().filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
+        self.deployments.iter().filter(|deployment| deployment.in_cluster())
     }
 
-    pub fn sentinels_of(&self, deployment: &Deployment) -> Option<&SentinelSet> {
+    pub fn sentinels_of(&self, deployment: &Deployment) -> Option<&Deployment> {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-        self.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value)
+        self.sentinel_set(&monitor.sentinel_set)
     }
 
-    /// The deployments that a sentinel set monitors, each with the index of its initial primary.
+    /// The deployments that a sentinel set monitors, each with the index of its initial primary. Empty for other kinds.
     pub fn monitored_deployments(
         &self,
-        set: &SentinelSet,
+        set: &Deployment,
     ) -> impl Iterator<Item = (&Deployment, usize, &Monitor)> {
         self.deployments.iter().filter_map(|deployment| match &deployment.topology {
-            Topology::Sentinel { primary, monitor } if monitor.sentinel_set.value == set.name.value => {
+            Topology::Sentinel { primary, monitor }
+                if set.is_sentinel() && monitor.sentinel_set.value == set.name.value =>
+            {
                 Some((deployment, *primary, monitor))
             }
             _ => None,
@@ -150,14 +181,34 @@ const ADMIN_COMMANDS: [(&str, Option<&str>); 7] = [
     ("replicaof", None),
 ];
 
-/// A deployment of Redis or Valkey.
+/// What the nodes of a deployment are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NodeKind {
+    /// Redis or Valkey servers.
+    Server,
+    Sentinel,
+    Memcached,
+}
+
+/// The output directory of a sentinel set. No other deployment may have this name.
+pub fn sentinels_dir(name: &str) -> String {
+    format!("sentinels-{name}")
+}
+
+/// Nodes of one kind and version that belong together: Redis or Valkey servers, a sentinel set, or memcached servers.
+///
+/// What a kind does not have is empty. For example, memcached has no users.
 #[derive(Debug, Clone)]
 pub struct Deployment {
+    pub kind: NodeKind,
     pub name: Spanned<String>,
     pub target: Target,
     pub version_span: Span,
+    /// Where a sentinel set names its engine, if it does. Other kinds are declared under their engine.
+    pub engine_span: Option<Span>,
+    /// Always standalone for sentinels and memcached.
     pub topology: Topology,
-    /// The settings that its nodes share.
+    /// The settings that its nodes share. For sentinels, only the directives of redis.conf.
     pub shared_settings: Arc<Settings>,
     /// The nodes, in the order of the spec's hosts; in a cluster by shard, the initial primary first.
     pub nodes: Vec<Node>,
@@ -170,19 +221,113 @@ pub struct Deployment {
     pub users: Vec<User>,
     /// The user that replicas log in as.
     pub replication: Option<Login>,
+    /// The user that sentinels log in as on the servers that they monitor.
+    pub auth: Option<Login>,
     /// The user that the `drift` command logs in as.
     pub observer: Option<Login>,
     pub tls: Option<Tls>,
     pub service: Service,
     /// Set on a managed service.
     pub managed: Option<Managed>,
-    pub spec: Arc<RedisSpec>,
+    pub spec: Arc<DeploymentSpec>,
     /// The names of directives with invalid values, and of `survives` and `replicas` if they could not be read. Later
     /// rules ignore them.
     pub invalid_settings: BTreeSet<String>,
+    /// Options already reported because memcached would misinterpret their value.
+    pub misread_options: BTreeSet<String>,
+    /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
+    pub global_directives: Settings,
+    /// Per-node overrides of `global_directives`.
+    pub global_overrides: BTreeMap<NodeId, Settings>,
+}
+
+/// The name for messages: `sessions`, or the sentinels `main`.
+impl fmt::Display for Deployment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let prefix = if self.is_sentinel() { "the sentinels " } else { "" };
+        write!(f, "{prefix}`{}`", self.name.value)
+    }
 }
 
 impl Deployment {
+    /// A standalone deployment without nodes, settings or users, installed like the engine's package.
+    pub fn new(kind: NodeKind, name: Spanned<String>, target: Target, version_span: Span) -> Self {
+        let dir = if kind == NodeKind::Sentinel { sentinels_dir(&name) } else { name.value.clone() };
+        Deployment {
+            kind,
+            name,
+            target,
+            version_span,
+            engine_span: None,
+            topology: Topology::Standalone,
+            shared_settings: Arc::default(),
+            nodes: Vec::new(),
+            all_nodes_resolved: true,
+            spec_partially_parsed: false,
+            users: Vec::new(),
+            replication: None,
+            auth: None,
+            observer: None,
+            tls: None,
+            service: Service::package_defaults(target.engine, &dir),
+            managed: None,
+            spec: Arc::default(),
+            invalid_settings: BTreeSet::new(),
+            misread_options: BTreeSet::new(),
+            global_directives: Settings::default(),
+            global_overrides: BTreeMap::new(),
+        }
+    }
+
+    /// Whether its nodes are Redis or Valkey servers.
+    pub fn is_server(&self) -> bool {
+        self.kind == NodeKind::Server
+    }
+
+    pub fn is_sentinel(&self) -> bool {
+        self.kind == NodeKind::Sentinel
+    }
+
+    pub fn is_memcached(&self) -> bool {
+        self.kind == NodeKind::Memcached
+    }
+
+    pub fn in_cluster(&self) -> bool {
+        matches!(self.topology, Topology::Cluster { .. })
+    }
+
+    /// Whether its nodes are independent of each other, with no roles.
+    pub fn is_standalone(&self) -> bool {
+        matches!(self.topology, Topology::Standalone)
+    }
+
+    /// The owner of findings about it, whose `lints` apply to them.
+    pub fn owner(&self) -> Owner<&str> {
+        if self.is_sentinel() {
+            Owner::Sentinels(&self.name.value)
+        } else {
+            Owner::Deployment(&self.name.value)
+        }
+    }
+
+    /// Its output directory, which is unique among all deployments: its name, or `sentinels-NAME`.
+    pub fn dir_name(&self) -> String {
+        if self.is_sentinel() { sentinels_dir(&self.name) } else { self.name.value.clone() }
+    }
+
+    /// The top-level table of a spec that declares it.
+    pub fn section(&self) -> &'static str {
+        if self.is_sentinel() { "sentinels" } else { self.target.engine.name() }
+    }
+
+    /// The global `sentinel` directives of one node, in name order.
+    pub fn global_directives_for(&self, sentinel: &Node) -> Vec<&Setting> {
+        match self.global_overrides.get(&sentinel.id) {
+            Some(overrides) => self.global_directives.with_overrides(overrides).collect(),
+            None => self.global_directives.list().collect(),
+        }
+    }
+
     pub fn platform(&self) -> Platform {
         self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
     }
@@ -201,7 +346,7 @@ impl Deployment {
                 && permissions.allows("info", None)
                 && (permissions.nopass || user.plain_password().is_some())
         };
-        let admin = if matches!(self.topology, Topology::Standalone) { None } else { self.admin() };
+        let admin = if self.is_standalone() { None } else { self.admin() };
         // `false` sorts first: prefer a derived user, then `default`.
         let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != "default");
         let user = admin.or_else(|| self.users.iter().filter(fits).min_by_key(preference))?;
@@ -308,6 +453,10 @@ impl Deployment {
 
     /// The declared user that `apply` logs in as: one with all commands and keys, preferably named `admin`.
     pub fn admin(&self) -> Option<&User> {
+        // The users of sentinels are derived, and they have other commands.
+        if !self.is_server() {
+            return None;
+        }
         let is_admin = |user: &&User| {
             let Permissions { enabled, nopass, root, .. } = self.permissions(user);
             let may_run = |(command, subcommand): &(&str, Option<&str>)| root.allows(command, *subcommand);
@@ -531,82 +680,4 @@ pub struct Tls {
     /// Whether the cluster bus uses TLS.
     pub cluster_bus: bool,
     pub span: Span,
-}
-
-#[derive(Debug, Clone)]
-pub struct SentinelSet {
-    pub name: Spanned<String>,
-    pub target: Target,
-    pub version_span: Span,
-    /// The redis.conf directives that all sentinels share (`port`, `loglevel`).
-    pub shared_settings: Arc<Settings>,
-    /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
-    pub global_directives: Settings,
-    /// Per-node overrides of `global`.
-    pub global_overrides: BTreeMap<NodeId, Settings>,
-    pub nodes: Vec<Sentinel>,
-    /// The credentials that the sentinels use on the servers that they monitor.
-    pub auth: Option<Login>,
-    /// The user that the `drift` command logs in as on the sentinels.
-    pub observer: Option<Login>,
-    /// Their ACL users by name, including `default`; empty without an observer.
-    pub users: Vec<User>,
-    pub tls: Option<Tls>,
-    pub service: Service,
-    pub spec: Arc<SentinelsSpec>,
-    /// Directives with invalid values.
-    pub invalid_settings: BTreeSet<String>,
-}
-
-impl SentinelSet {
-    pub fn platform(&self) -> Platform {
-        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
-    }
-
-    /// The output directory of a sentinel set. No deployment may have this name.
-    pub fn dir_name(name: &str) -> String {
-        format!("sentinels-{name}")
-    }
-
-    /// The global `sentinel` directives of one node, in name order.
-    pub fn global_directives_for(&self, sentinel: &Sentinel) -> Vec<&Setting> {
-        match self.global_overrides.get(&sentinel.id) {
-            Some(overrides) => self.global_directives.with_overrides(overrides).collect(),
-            None => self.global_directives.list().collect(),
-        }
-    }
-
-    /// The redis.conf directives of one node, in name order.
-    pub fn settings<'s>(&'s self, sentinel: &'s Sentinel) -> impl Iterator<Item = &'s Setting> {
-        self.shared_settings.with_overrides(&sentinel.overrides)
-    }
-
-    /// Looks up a redis.conf directive of one node.
-    pub fn setting<'s>(&'s self, sentinel: &'s Sentinel, name: &str) -> Option<&'s Setting> {
-        sentinel.overrides.get(name).or_else(|| self.shared_settings.get(name))
-    }
-}
-
-/// A sentinel has the same fields as a server.
-pub type Sentinel = Node;
-
-/// A deployment of memcached.
-#[derive(Debug, Clone)]
-pub struct Memcached {
-    pub name: Spanned<String>,
-    pub target: Target,
-    pub version_span: Span,
-    pub nodes: Vec<Node>,
-    pub service: Service,
-    pub spec: Arc<MemcachedSpec>,
-    /// Options with invalid values.
-    pub invalid_settings: BTreeSet<String>,
-    /// Options already reported because memcached would misinterpret their value.
-    pub misread_options: BTreeSet<String>,
-}
-
-impl Memcached {
-    pub fn platform(&self) -> Platform {
-        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
-    }
 }

@@ -43,9 +43,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
 
 /// Every deployment and sentinel set, with the kind of its servers.
 pub(super) fn engines_and_names(model: &Model) -> Vec<(ArtifactEngine, &str)> {
-    let redis = model.deployments.iter().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
-    let memcached = model.memcached.iter().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));
-    let sentinels = model.sentinels.iter().map(|set| (ArtifactEngine::Sentinel, set.name.value.as_str()));
+    let redis = model.servers().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
+    let memcached = model.memcached().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));
+    let sentinels = model.sentinel_sets().map(|set| (ArtifactEngine::Sentinel, set.name.value.as_str()));
     redis.chain(memcached).chain(sentinels).collect()
 }
 

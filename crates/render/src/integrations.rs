@@ -1,7 +1,7 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
 use cachewright_model::spec::{McpSpec, SecretRef};
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind, Topology};
 use serde_json::{Value, json};
 
 use super::renderer::Renderer;
@@ -22,14 +22,11 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
         return;
     }
     // Sentinels need their own exporter, because an exporter has only one set of credentials.
-    let kind = |node: &AnyNode<'_>| match node {
-        AnyNode::Server(..) => "redis",
-        AnyNode::Sentinel(..) => "sentinel",
-        AnyNode::Memcached(..) => "memcached",
-    };
-    for exporter in ["redis", "sentinel", "memcached"] {
-        let nodes = AnyNode::all(model)
-            .filter(|node| kind(node) == exporter && model.host(node.host()).has_address());
+    for (kind, exporter) in
+        [(NodeKind::Server, "redis"), (NodeKind::Sentinel, "sentinel"), (NodeKind::Memcached, "memcached")]
+    {
+        let nodes =
+            AnyNode::all(model).filter(|node| node.kind() == kind && model.host(node.host()).has_address());
         let targets: Value = nodes.map(|node| scrape_target(model, &node)).collect();
         renderer.add_global(
             &format!("monitoring/{exporter}-targets.json"),
@@ -39,8 +36,8 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     }
     let data = json!({
         "spec": model.name,
-        "deployments": model.deployments.iter().map(|deployment| alert_parameters(model, deployment)).collect::<Value>(),
-        "memcached": !model.memcached.is_empty(),
+        "deployments": model.servers().map(|deployment| alert_parameters(model, deployment)).collect::<Value>(),
+        "memcached": model.memcached().next().is_some(),
     });
     for file in ["rules.yml", "dashboard.json"] {
         let path = format!("monitoring/{file}");
@@ -54,8 +51,8 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
 
 /// A node's entry for Prometheus's `file_sd_configs`. The alerting rules and the dashboard rely on its labels.
 fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
-    let scheme = match node {
-        AnyNode::Memcached(..) => "",
+    let scheme = match node.kind() {
+        NodeKind::Memcached => "",
         _ if node.tls().is_some() => "rediss://",
         _ => "redis://",
     };
@@ -69,7 +66,7 @@ fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
 
 /// What the alerts of a deployment depend on.
 fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
-    let nodes = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
+    let nodes = || deployment.configs();
     let has_policy = |prefix| {
         nodes()
             .any(|node| node.enum_value("maxmemory-policy").is_some_and(|policy| policy.starts_with(prefix)))
@@ -80,12 +77,12 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
     let replicas = (0..deployment.nodes.len())
         .filter(|index| deployment.topology.primary_and_shard(*index).0 != *index)
         .count();
-    let sentinels = model.sentinels.iter().find_map(|set| {
+    let sentinels = model.sentinel_sets().find_map(|set| {
         let (.., monitor) =
             model.monitored_deployments(set).find(|(watched, ..)| watched.name == deployment.name)?;
         // A failover needs the quorum, and also a majority of all sentinels to elect a leader.
         let needed = usize::try_from(monitor.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
-        Some(json!({ "folder": super::sentinel_conf::dir_name(set), "needed": needed }))
+        Some(json!({ "folder": set.dir_name(), "needed": needed }))
     });
     json!({
         "name": deployment.name.value,
@@ -103,10 +100,10 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
 fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
     let dir = spec.folder.as_ref().map_or(".", |dir| &dir.value);
     let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", dir] } });
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let user = spec.user.as_ref().and_then(|name| deployment.user(name));
         let (Some(user), Some(node)) = (user, deployment.nodes.first()) else { continue };
-        let node = AnyNode::Server(deployment, node);
+        let node = AnyNode::new(deployment, node);
         let (host, port) = (&model.host(node.host()).address.value, node.client_port().to_string());
         let mut args = vec![
             "--from",

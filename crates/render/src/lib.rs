@@ -191,7 +191,7 @@ fn render_selected<'a>(
     is_selected: impl Fn(&str) -> bool,
 ) -> Result<Vec<Artifact>, Vec<RenderError>> {
     let mut renderer = Renderer::new(model, options)?;
-    let servers = model.deployments.iter().filter(|deployment| is_selected(&deployment.name));
+    let servers = model.servers().filter(|deployment| is_selected(&deployment.name));
     for deployment in servers.filter(|deployment| deployment.managed.is_none()) {
         renderer.set_platform(deployment.platform());
         server_conf::emit(&mut renderer, deployment);
@@ -201,16 +201,16 @@ fn render_selected<'a>(
             unit::emit(&mut renderer, deployment);
         }
     }
-    for set in model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set))) {
+    for set in model.sentinel_sets().filter(|set| is_selected(&set.dir_name())) {
         renderer.set_platform(set.platform());
         sentinel_conf::emit(&mut renderer, set);
-        users_acl::emit_sentinels(&mut renderer, set);
+        users_acl::emit(&mut renderer, set);
         if set.platform() == Platform::Hosts {
-            unit::emit_sentinels(&mut renderer, set);
+            unit::emit(&mut renderer, set);
         }
     }
     renderer.set_platform(Platform::Hosts);
-    for deployment in model.memcached.iter().filter(|deployment| is_selected(&deployment.name)) {
+    for deployment in model.memcached().filter(|deployment| is_selected(&deployment.name)) {
         memcached::emit(&mut renderer, deployment);
     }
     sysctl::SysctlFiles::new(model).emit(&mut renderer, &is_selected);

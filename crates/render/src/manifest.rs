@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{Model, SentinelSet};
+use cachewright_model::{Deployment, Model};
 use serde::Serialize;
 
 use super::MANIFEST;
@@ -16,13 +16,9 @@ pub(super) const FORMAT_VERSION: u32 = 1;
 pub(super) type Versions = BTreeMap<String, String>;
 
 pub(super) fn versions(model: &Model) -> Versions {
-    let deployments =
-        model.deployments.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
-    let sentinels = model.sentinels.iter().map(|set| (SentinelSet::dir_name(&set.name), &set.target));
-    let memcached =
-        model.memcached.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
-    let all = deployments.chain(sentinels).chain(memcached);
-    all.map(|(name, target)| (name, format!("{} {}", target.engine, target.versions))).collect()
+    let version =
+        |deployment: &Deployment| format!("{} {}", deployment.target.engine, deployment.target.versions);
+    model.deployments.iter().map(|deployment| (deployment.dir_name(), version(deployment))).collect()
 }
 
 #[derive(Serialize)]

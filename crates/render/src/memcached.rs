@@ -1,7 +1,7 @@
 //! Renders the command line of memcached, and the files that contain it.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Memcached, Node};
+use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::memcached as catalog;
 use cachewright_servers::catalog::memcached::{OptionSyntax, OptionValue};
 use cachewright_servers::text::argv::{write_lines, write_option, write_sub_options};
@@ -26,7 +26,7 @@ struct MemcachedConfContext<'a> {
 }
 
 /// Adds the files of every server of a deployment.
-pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let dir = deployment.name.value.as_str();
     let (spec, name) = (comment_text(&renderer.model.name), comment_text(dir));
     for node in &deployment.nodes {

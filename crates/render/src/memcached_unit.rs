@@ -1,7 +1,7 @@
 //! systemd units of memcached.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, Memcached, Node, Service};
+use cachewright_model::{AnyNode, Deployment, Node, Service};
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
 use serde::Serialize;
@@ -40,14 +40,14 @@ struct MemcachedUnit<'a> {
     privileges: Privileges,
 }
 
-pub(super) fn file_name(deployment: &Memcached, node: &Node) -> String {
+pub(super) fn file_name(deployment: &Deployment, node: &Node) -> String {
     unit_name("memcached", &deployment.name, node.port)
 }
 
 /// The unit of one server, started with these arguments.
 pub(super) fn render_unit(
     renderer: &Renderer<'_>,
-    deployment: &Memcached,
+    deployment: &Deployment,
     node: &Node,
     args: &[String],
 ) -> Result<String, RenderErrorKind> {
@@ -80,8 +80,8 @@ pub(super) fn render_unit(
         node: &comment_text(&node.id.0),
         deployment: &name,
         description: &description,
-        label: unit_label(renderer.model, &AnyNode::Memcached(deployment, node)),
-        stamp: start_stamp(renderer.model, &AnyNode::Memcached(deployment, node)),
+        label: unit_label(renderer.model, &AnyNode::new(deployment, node)),
+        stamp: start_stamp(renderer.model, &AnyNode::new(deployment, node)),
         daemon: has_option("daemon"),
         pid_file,
         user: &deployment.service.user,
@@ -98,7 +98,7 @@ pub(super) fn render_unit(
     renderer.templates.render("memcached.service.j2", data)
 }
 
-pub(super) fn unit_dirs(deployment: &Memcached, node: &Node) -> Result<UnitDirs, Unrepresentable> {
+pub(super) fn unit_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unrepresentable> {
     let values = node.overrides.arguments().filter_map(|(_, value)| value);
     let read_paths =
         values.filter(|value| value.starts_with('/')).chain([deployment.service.binary.as_str()]);

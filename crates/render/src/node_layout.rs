@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_model::{AnyNode, EffectiveConfig, Model, Service, Setting, readable_config};
+use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, Service, Setting, readable_config};
 use cachewright_servers::catalog::memcached;
 
 use super::bytes::sha256_hex;
@@ -47,14 +47,15 @@ pub struct NodeLayout {
 impl NodeLayout {
     pub fn new(model: &Model, node: &AnyNode<'_>) -> Self {
         let (engine, config) = (node.target().engine, node.config());
-        let (kind, conf_file) = match node {
-            AnyNode::Server(..) => (engine.to_string(), conf_file_name(engine)),
-            AnyNode::Sentinel(..) => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
-            AnyNode::Memcached(..) => (engine.to_string(), "memcached.argv"),
+        let (kind, conf_file) = match node.kind() {
+            NodeKind::Server => (engine.to_string(), conf_file_name(engine)),
+            NodeKind::Sentinel => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
+            NodeKind::Memcached => (engine.to_string(), "memcached.argv"),
         };
-        let dirs = match node {
-            AnyNode::Memcached(deployment, node) => memcached_unit::unit_dirs(deployment, node),
-            _ => unit_dirs(model, node),
+        let dirs = if node.deployment.is_memcached() {
+            memcached_unit::unit_dirs(node.deployment, node.node)
+        } else {
+            unit_dirs(model, node)
         };
         let path = |name| match config {
             Some(config) => config.text(name),
@@ -86,23 +87,24 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
     let Service { user, group, binary, .. } = node.service();
     let mut lines = vec![format!("{user} {group:?} {binary}")];
     let line = |setting: &Setting| format!("{} {}", setting.name, setting.value);
-    match *node {
-        AnyNode::Server(deployment, node) => {
+    let AnyNode { deployment, node } = *node;
+    match deployment.kind {
+        NodeKind::Server => {
             let rows = readable_config(deployment, node, deployment.target.versions.last);
             let reported: BTreeSet<&str> = rows.filter_map(|row| Some(row.setting?.name.as_str())).collect();
             let settings = deployment.settings(node);
             lines.extend(settings.filter(|setting| !reported.contains(setting.name.as_str())).map(line));
         }
-        AnyNode::Sentinel(set, node) => {
-            lines.extend(set.settings(node).chain(set.global_directives_for(node)).map(line));
-            let login = set.auth.iter().map(|login| (login.user.as_deref(), &login.password.value));
+        NodeKind::Sentinel => {
+            lines.extend(deployment.settings(node).chain(deployment.global_directives_for(node)).map(line));
+            let login = deployment.auth.iter().map(|login| (login.user.as_deref(), &login.password.value));
             lines.extend(login.map(|(user, password)| format!("{user:?} {password}")));
-            for (_, _, monitor) in model.monitored_deployments(set) {
+            for (_, _, monitor) in model.monitored_deployments(deployment) {
                 lines.push(format!("{} {}", monitor.master_name, monitor.quorum.value));
                 lines.extend(monitor.settings.list().map(line));
             }
         }
-        AnyNode::Memcached(deployment, node) => {
+        NodeKind::Memcached => {
             // With these, `stats settings` may be unavailable.
             let has_stats = ["auth-file", "enable-sasl", "napi-ids", "protocol"]
                 .iter()

@@ -18,7 +18,7 @@ pub fn render(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: &P
     );
     for platform in platforms {
         let all: Vec<AnyNode<'_>> = AnyNode::all(model).filter(|node| node.platform() == platform).collect();
-        let deployments = model.deployments.iter().filter(|deployment| deployment.platform() == platform);
+        let deployments = model.servers().filter(|deployment| deployment.platform() == platform);
         let lines = match platform {
             Platform::Hosts => continue,
             Platform::Compose => compose(nodes),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
-use cachewright_model::{HostId, Model, NodeId, SentinelSet};
+use cachewright_model::{HostId, Model, NodeId};
 
 use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::Bytes;
@@ -195,14 +195,8 @@ impl<'a> NodeHosts<'a> {
             }
         };
         for deployment in &model.deployments {
-            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
-        }
-        for set in &model.sentinels {
-            let dir = SentinelSet::dir_name(&set.name);
-            set.nodes.iter().for_each(|node| insert(&dir, &node.id, node.host));
-        }
-        for deployment in &model.memcached {
-            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
+            let dir = deployment.dir_name();
+            deployment.nodes.iter().for_each(|node| insert(&dir, &node.id, node.host));
         }
         NodeHosts(hosts)
     }

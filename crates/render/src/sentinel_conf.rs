@@ -1,7 +1,7 @@
 //! Renders sentinel.conf: server directives, global Sentinel settings, and a section for each monitored deployment.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Deployment, Monitor, Sentinel, SentinelSet, Topology};
+use cachewright_model::{Deployment, Monitor, Node, Topology};
 use serde::Serialize;
 
 use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretSlot};
@@ -35,14 +35,9 @@ struct MonitorSection {
     directives: String,
 }
 
-/// The directory of a sentinel set.
-pub(super) fn dir_name(set: &SentinelSet) -> String {
-    SentinelSet::dir_name(&set.name)
-}
-
 /// Adds the configuration file of every sentinel of a set.
-pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
-    let dir = dir_name(set);
+pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
+    let dir = set.dir_name();
     let all_nodes = FileLocation { dir: &dir, node: None, file: FILE_NAME };
     let options = WriteOptions {
         resolver: renderer.secret_resolver,
@@ -55,7 +50,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
 
     // These sections are the same for every sentinel, so they are rendered and their errors reported once.
     let (mut watches, mut monitor_secrets) = (Vec::new(), Vec::new());
-    let mut deployments: Vec<_> = renderer.model.deployments.iter().collect();
+    let mut deployments: Vec<_> = renderer.model.servers().collect();
     deployments.sort_by_key(|deployment| &deployment.name.value);
     for (deployment, primary, monitor) in deployments.into_iter().filter_map(|d| monitored_by(d, set)) {
         match monitor_section(renderer, set, deployment, primary, monitor) {
@@ -106,7 +101,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
 /// If `set` monitors the deployment: the deployment, the index of its initial primary, and its Sentinel settings.
 fn monitored_by<'m>(
     deployment: &'m Deployment,
-    set: &SentinelSet,
+    set: &Deployment,
 ) -> Option<(&'m Deployment, usize, &'m Monitor)> {
     match &deployment.topology {
         Topology::Sentinel { primary, monitor } if monitor.sentinel_set.value == set.name.value => {
@@ -119,8 +114,8 @@ fn monitored_by<'m>(
 /// The `sentinel` lines that are not about a single deployment.
 fn global_lines(
     renderer: &Renderer<'_>,
-    set: &SentinelSet,
-    sentinel: &Sentinel,
+    set: &Deployment,
+    sentinel: &Node,
 ) -> Result<SentinelLines, RenderErrorKind> {
     let mut lines = SentinelLines::default();
     for setting in set.global_directives_for(sentinel) {
@@ -131,7 +126,7 @@ fn global_lines(
 
 fn monitor_section(
     renderer: &Renderer<'_>,
-    set: &SentinelSet,
+    set: &Deployment,
     deployment: &Deployment,
     primary: usize,
     monitor: &Monitor,

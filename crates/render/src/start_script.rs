@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Node, Shard, Topology, User};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::shell::quote;
@@ -25,18 +25,18 @@ pub(super) type Variables = Vec<(&'static str, String)>;
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
     let own = server_variables(renderer, deployment, node);
-    add(renderer, &AnyNode::Server(deployment, node), own, slots, &deployment.users);
+    add(renderer, &AnyNode::new(deployment, node), own, slots, &deployment.users);
 }
 
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit_sentinel(
     renderer: &mut Renderer<'_>,
-    set: &SentinelSet,
-    sentinel: &Sentinel,
+    set: &Deployment,
+    sentinel: &Node,
     slots: &[SecretSlot],
 ) {
     let own = sentinel_variables(renderer, set, sentinel);
-    add(renderer, &AnyNode::Sentinel(set, sentinel), own, slots, &set.users);
+    add(renderer, &AnyNode::new(set, sentinel), own, slots, &set.users);
 }
 
 fn add(
@@ -211,7 +211,7 @@ fn server_variables(renderer: &Renderer<'_>, deployment: &Deployment, node: &Nod
     ]
 }
 
-fn sentinel_variables(renderer: &Renderer<'_>, set: &SentinelSet, sentinel: &Sentinel) -> Variables {
+fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node) -> Variables {
     let path = |name| {
         set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
     };

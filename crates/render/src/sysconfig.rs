@@ -1,7 +1,7 @@
 //! memcached's settings as Fedora's and Red Hat's memcached.service reads them, from /etc/sysconfig/memcached.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Memcached, Node};
+use cachewright_model::{Deployment, Node};
 use cachewright_servers::text::env_file::{write_args_variable, write_variable};
 use serde::Serialize;
 
@@ -31,7 +31,7 @@ struct Sysconfig<'a> {
 /// Renders the sysconfig file of one memcached node. `args` are its command line arguments.
 pub(super) fn render_sysconfig(
     renderer: &Renderer<'_>,
-    deployment: &Memcached,
+    deployment: &Deployment,
     node: &Node,
     args: &[String],
 ) -> Result<String, RenderErrorKind> {

@@ -70,25 +70,25 @@ impl<'m> SysctlFiles<'m> {
     /// Hosts with the same address are one machine.
     pub(super) fn new(model: &'m Model) -> Self {
         let mut needs: BTreeMap<&str, KernelRequirements<'_>> = BTreeMap::new();
-        for deployment in &model.deployments {
+        for deployment in model.servers() {
             let name = deployment.name.value.as_str();
             for node in &deployment.nodes {
-                let server = EffectiveConfig::for_server(deployment, node);
+                let server = EffectiveConfig::new(deployment, node);
                 let machine = needs.entry(model.machine_address(node.host)).or_default();
                 machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
                 machine.require_overcommit(name);
                 machine.huge_pages |= !server.bool_equals("disable-thp", true);
             }
         }
-        for set in &model.sentinels {
+        for set in model.sentinel_sets() {
             for sentinel in &set.nodes {
-                let server = EffectiveConfig::for_sentinel(set, sentinel);
+                let server = EffectiveConfig::new(set, sentinel);
                 let machine = needs.entry(model.machine_address(sentinel.host)).or_default();
                 machine
                     .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);
             }
         }
-        for deployment in &model.memcached {
+        for deployment in model.memcached() {
             for node in &deployment.nodes {
                 needs
                     .entry(model.machine_address(node.host))
@@ -101,24 +101,11 @@ impl<'m> SysctlFiles<'m> {
 
     /// Adds a sysctl.conf for each node of the deployments and sentinel sets whose directory name `wanted` accepts.
     pub(super) fn emit(&self, renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
-        let model = self.model;
-        for deployment in model.deployments.iter().filter(|deployment| wanted(&deployment.name)) {
-            deployment
-                .nodes
-                .iter()
-                .for_each(|node| self.add(renderer, &deployment.name, &node.id, node.host));
-        }
-        for set in &model.sentinels {
-            let dir = sentinel_conf::dir_name(set);
+        for deployment in &self.model.deployments {
+            let dir = deployment.dir_name();
             if wanted(&dir) {
-                set.nodes.iter().for_each(|node| self.add(renderer, &dir, &node.id, node.host));
+                deployment.nodes.iter().for_each(|node| self.add(renderer, &dir, &node.id, node.host));
             }
-        }
-        for deployment in model.memcached.iter().filter(|deployment| wanted(&deployment.name)) {
-            deployment
-                .nodes
-                .iter()
-                .for_each(|node| self.add(renderer, &deployment.name, &node.id, node.host));
         }
     }
 

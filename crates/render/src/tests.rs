@@ -1,6 +1,5 @@
 //! Tests that render a whole model.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,8 +7,8 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Diagnostics, Span, Spanned};
 use cachewright_model::spec::{FileReader, SecretRef, Spec, UserPassword};
 use cachewright_model::{
-    Deployment, Derivation, HostId, Login, Memcached, Node, NodeId, Origin, Secret, SentinelSet, Service,
-    Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots, Tls, Topology, User, lower, spec,
+    Deployment, Derivation, HostId, Login, Node, NodeId, NodeKind, Origin, Secret, Setting, SettingValue,
+    Settings, Shard, ShardId, SlotRange, Slots, Tls, Topology, User, lower, spec,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Engine, Target};
@@ -175,16 +174,12 @@ fn settings<const N: usize>(all: [Setting; N]) -> Settings {
     settings
 }
 
-fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
+fn sentinel_set(spec: &Spec, target: Target) -> Deployment {
     let mut shared = Settings::default();
     shared.set(setting(Engine::Redis, "port", SettingValue::Value(Value::Integer(26379))));
     let mut own = Settings::default();
     own.set(setting(Engine::Redis, "dir", text("/var/lib/sentinel main")));
-    SentinelSet {
-        name: spanned("main".into()),
-        service: Service::package_defaults(Engine::Redis, "sentinels-main"),
-        target,
-        version_span: Span::default(),
+    Deployment {
         shared_settings: Arc::new(shared),
         global_directives: settings([
             option("resolve-hostnames", Some("yes")),
@@ -204,22 +199,16 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
             user: Some(spanned("sentinel".into())),
             password: spanned(env("SENTINEL_PASSWORD")),
         }),
-        observer: None,
-        users: Vec::new(),
-        tls: None,
-        spec: Arc::new(spec.sentinels.get("main").unwrap().value.clone()),
-        invalid_settings: BTreeSet::new(),
+        spec: Arc::new(spec.sentinels.get("main").unwrap().value.clone().into()),
+        ..Deployment::new(NodeKind::Sentinel, spanned("main".into()), target, Span::default())
     }
 }
 
-fn memcached(spec: &Spec) -> Memcached {
+fn memcached(spec: &Spec) -> Deployment {
     let versions = "1.6.18".parse().unwrap();
     let build = catalog::Build { tls: false, defrag: false, systemd: false, modules: catalog::Modules::NONE };
-    Memcached {
-        name: spanned("fragments".into()),
-        service: Service::package_defaults(Engine::Memcached, "fragments"),
-        target: Target::new(Engine::Memcached, versions, build),
-        version_span: Span::default(),
+    let target = Target::new(Engine::Memcached, versions, build);
+    Deployment {
         nodes: vec![Node {
             id: NodeId("a".into()),
             host: HostId(0),
@@ -238,9 +227,8 @@ fn memcached(spec: &Spec) -> Memcached {
                 option("hash_algorithm", Some("murmur3")),
             ]),
         }],
-        spec: Arc::new(spec.memcached.get("fragments").unwrap().value.clone()),
-        invalid_settings: BTreeSet::new(),
-        misread_options: BTreeSet::new(),
+        spec: Arc::new(spec.memcached.get("fragments").unwrap().value.clone().into()),
+        ..Deployment::new(NodeKind::Memcached, spanned("fragments".into()), target, Span::default())
     }
 }
 
@@ -269,9 +257,9 @@ fn shop_model() -> Model {
             _ => {}
         }
     }
-    let target = model.deployments.iter().find(|d| d.name.value == "sessions").unwrap().target;
-    model.sentinels = vec![sentinel_set(&spec, target)];
-    model.memcached = vec![memcached(&spec)];
+    let target = model.servers().find(|d| d.name.value == "sessions").unwrap().target;
+    model.deployments.retain(Deployment::is_server);
+    model.deployments.extend([sentinel_set(&spec, target), memcached(&spec)]);
     model
 }
 
@@ -419,7 +407,7 @@ fn conf_files_parse_back_to_the_model() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let artifacts = render_all(&checked(model.clone()), &options).unwrap();
     let mut compared = 0;
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         for node in &deployment.nodes {
             let mut expected: Vec<(String, Vec<Vec<u8>>)> = Vec::new();
             for setting in deployment.settings(node) {
@@ -515,7 +503,11 @@ fn redis_6_0_rejects_a_password_that_needs_quotes() {
         errors.into_iter().filter(|error| error.artifact == "sessions/a/redis.conf").count()
     };
     assert_eq!(errors(model.clone()), 1);
-    model.deployments.iter_mut().for_each(|d| d.target.versions = "6.2.14".parse().unwrap());
+    model
+        .deployments
+        .iter_mut()
+        .filter(|d| d.is_server())
+        .for_each(|d| d.target.versions = "6.2.14".parse().unwrap());
     assert_eq!(errors(model), 0);
 }
 
@@ -633,7 +625,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     // Covers the template branches for host names and TLS.
     let mut other = shop_model();
     other.hosts[0].address.value = "a.example".into();
-    for deployment in &mut other.deployments {
+    for deployment in other.deployments.iter_mut().filter(|d| d.is_server()) {
         deployment.target.versions = "6.2".parse().unwrap();
         let span = Span::default();
         deployment.tls = Some(Tls { has_plain_port: false, replication: true, cluster_bus: true, span });

@@ -2,10 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Deployment, EffectiveConfig, Model, Sentinel, SentinelSet, Service, Setting, SettingValue,
-    Topology,
-};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Service, Setting, SettingValue};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
@@ -67,18 +64,11 @@ pub(super) struct Privileges {
     pub(super) modules: bool,
 }
 
-/// Adds the units of all servers of a deployment.
+/// Adds the units of all servers or sentinels of a deployment.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     for node in &deployment.nodes {
-        let config = EffectiveConfig::for_server(deployment, node);
-        add(renderer, &AnyNode::Server(deployment, node), &config);
-    }
-}
-
-/// Adds the units of all sentinels in a set.
-pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
-    for sentinel in &set.nodes {
-        add(renderer, &AnyNode::Sentinel(set, sentinel), &EffectiveConfig::for_sentinel(set, sentinel));
+        let config = EffectiveConfig::new(deployment, node);
+        add(renderer, &AnyNode::new(deployment, node), &config);
     }
 }
 
@@ -102,8 +92,7 @@ fn render_unit(
     config: &EffectiveConfig<'_>,
     layout: &NodeLayout,
 ) -> Result<String, RenderErrorKind> {
-    let (model, service, is_sentinel) =
-        (renderer.model, node.service(), matches!(node, AnyNode::Sentinel(..)));
+    let (model, service, is_sentinel) = (renderer.model, node.service(), node.deployment.is_sentinel());
     let word = |what: &str, word: &str| {
         quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
     };
@@ -111,7 +100,7 @@ fn render_unit(
     let (name, engine) = (comment_text(node.group_name()), node.target().engine.title());
     let (what, role) = if is_sentinel { (format!("the set {name}"), " Sentinel of") } else { (name, "") };
     let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node().port));
-    let bus_links = config.group.deployment.map_or(0, Deployment::cluster_bus_connections);
+    let bus_links = config.deployment.cluster_bus_connections();
     let clients = number_setting(config, "maxclients").unwrap_or_default();
     let saves = saves_on_shutdown(config) && !is_sentinel;
     let data = ServerUnit {
@@ -156,7 +145,7 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
     let ports =
         ["port", "tls-port", "cluster-port"].map(|name| number_setting(server, name).unwrap_or_default());
     let modules =
-        server.group.target.build.modules != Modules::NONE || server.setting("loadmodule").is_some();
+        server.deployment.target.build.modules != Modules::NONE || server.setting("loadmodule").is_some();
     Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
 }
 
@@ -164,7 +153,7 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
 /// (`redisIsSupervised` and `main` in server.c).
 pub(super) fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
     let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
-    if supervised && server.group.target.build.systemd {
+    if supervised && server.deployment.target.build.systemd {
         "notify"
     } else if server.bool_equals("daemonize", true) {
         "forking"
@@ -192,21 +181,14 @@ fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
     files.iter().filter_map(|name| server.text(name)).map(parent).collect()
 }
 
-/// The passwords that a sentinel accepts or logs in with.
-fn sentinel_secrets<'m>(model: &'m Model, set: &'m SentinelSet, sentinel: &Sentinel) -> Vec<&'m SecretRef> {
-    let monitored = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
-        Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value => {
-            Some(monitor.settings.list())
-        }
-        _ => None,
-    });
-    let settings = set
-        .global_directives_for(sentinel)
-        .into_iter()
-        .chain(monitored.flatten())
-        .filter_map(Setting::secret);
-    let passwords = set.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
-    let login = set.auth.as_ref().map(|login| &login.password.value);
+/// The passwords of a node's users, and those that a sentinel logs in with.
+fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &Node) -> Vec<&'m SecretRef> {
+    let monitored = model.monitored_deployments(deployment).flat_map(|(.., monitor)| monitor.settings.list());
+    let settings =
+        deployment.global_directives_for(node).into_iter().chain(monitored).filter_map(Setting::secret);
+    let passwords =
+        deployment.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
+    let login = deployment.auth.as_ref().map(|login| &login.password.value);
     settings.chain(login).chain(passwords).collect()
 }
 
@@ -217,16 +199,7 @@ fn readable_paths(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
     for setting in node.config().iter().flat_map(EffectiveConfig::settings) {
         collect_paths(setting, &mut paths);
     }
-    let secrets = match node {
-        AnyNode::Server(deployment, _) => deployment
-            .users
-            .iter()
-            .flat_map(|user| &user.passwords)
-            .map(|password| &password.value.secret)
-            .collect(),
-        AnyNode::Sentinel(set, sentinel) => sentinel_secrets(model, set, sentinel),
-        AnyNode::Memcached(..) => Vec::new(),
-    };
+    let secrets = secrets(model, node.deployment, node.node);
     paths.extend(secrets.into_iter().filter_map(secret_file).map(str::to_owned));
     paths
 }

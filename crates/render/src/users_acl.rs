@@ -1,6 +1,6 @@
 //! Renders users.acl. The format has neither comments nor quoting, so there is no template.
 
-use cachewright_model::{Deployment, NodeId, SentinelSet, User};
+use cachewright_model::{Deployment, User};
 use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
 use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, SecretSlot};
@@ -11,16 +11,7 @@ use super::secret::{SecretResolver, password_hash};
 
 /// Adds the same file for every node, if the deployment declares users.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    let nodes = deployment.nodes.iter().map(|node| &node.id);
-    add(renderer, &deployment.name, &deployment.users, nodes);
-}
-
-/// Adds the same users.acl for every sentinel, if the sentinel set declares users.
-pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
-    add(renderer, &SentinelSet::dir_name(&set.name), &set.users, set.nodes.iter().map(|node| &node.id));
-}
-
-fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl Iterator<Item = &'m NodeId>) {
+    let (dir, users) = (&deployment.dir_name(), &deployment.users);
     if users.is_empty() {
         return;
     }
@@ -40,8 +31,8 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
         }
     }
     let bytes = Bytes::from(bytes);
-    for node in nodes {
-        let location = FileLocation { node: Some(node), ..location };
+    for node in &deployment.nodes {
+        let location = FileLocation { node: Some(&node.id), ..location };
         renderer.add(location, InstallPolicy::Replace, GROUP_READABLE_MODE, bytes.clone(), secrets.clone());
     }
 }

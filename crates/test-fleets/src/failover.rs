@@ -10,7 +10,7 @@ use crate::local_fleet::{LocalFleet, link_replicas, start_all};
 /// Starts the deployment, triggers a failover, and checks that no user lacked a permission.
 #[track_caller]
 pub fn fail_over(fleet: &LocalFleet, server: &Server, name: &str) {
-    let deployment = fleet.model.deployments.iter().find(|d| d.name.value == name).unwrap();
+    let deployment = fleet.model.servers().find(|d| d.name.value == name).unwrap();
     let servers = start_all(fleet, server, deployment);
     link_replicas(fleet, deployment, &servers);
     // Sentinel closes all connections to a server when it changes its role.
@@ -28,7 +28,7 @@ pub fn fail_over(fleet: &LocalFleet, server: &Server, name: &str) {
         assert_eq!(role(replica).as_deref(), Some("slave"));
     }
 
-    let sentinel_set = &fleet.model.sentinels[0];
+    let sentinel_set = fleet.model.sentinel_sets().next().unwrap();
     let sentinels: Vec<RunningServer> = sentinel_set
         .nodes
         .iter()

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cachewright_model::{Checked, Deployment, Model, Node, SentinelSet, SettingValue, Tls, Topology};
+use cachewright_model::{Checked, Deployment, Model, Node, SettingValue, Tls, Topology};
 use cachewright_render::{Artifact, RenderOptions, render_all};
 use cachewright_servers::value::Value;
 use cachewright_test_servers::files::write;
@@ -95,7 +95,7 @@ impl LocalFleet {
         for artifact in &self.artifacts {
             write(&self.root().join("out").join(&artifact.path), &artifact.bytes, artifact.mode);
         }
-        for deployment in &self.model.deployments {
+        for deployment in self.model.servers() {
             for node in &deployment.nodes {
                 std::fs::create_dir_all(text_setting(deployment, node, "dir").unwrap()).unwrap();
                 let Some(path) = text_setting(deployment, node, "aclfile") else { continue };
@@ -103,7 +103,7 @@ impl LocalFleet {
                 write(Path::new(&path), &users.bytes, users.mode);
             }
         }
-        for sentinel_set in &self.model.sentinels {
+        for sentinel_set in self.model.sentinel_sets() {
             for node in &sentinel_set.nodes {
                 let dir_path = node.overrides.get("dir").or_else(|| sentinel_set.shared_settings.get("dir"));
                 if let Some(SettingValue::Value(Value::Text(dir_path))) =
@@ -112,8 +112,7 @@ impl LocalFleet {
                     std::fs::create_dir_all(String::from_utf8(dir_path.clone()).unwrap()).unwrap();
                 }
                 if !sentinel_set.users.is_empty() {
-                    let users =
-                        self.artifact(&SentinelSet::dir_name(&sentinel_set.name), &node.id.0, "users.acl");
+                    let users = self.artifact(&sentinel_set.dir_name(), &node.id.0, "users.acl");
                     let path = sentinel_set.setting(node, "aclfile").map(|setting| setting.value.clone());
                     let Some(SettingValue::Value(Value::Text(path))) = path else { panic!("no aclfile") };
                     write(Path::new(&String::from_utf8(path).unwrap()), &users.bytes, users.mode);
@@ -142,7 +141,7 @@ impl LocalFleet {
     pub fn launch_sentinel<'s>(
         &self,
         server: &'s Server,
-        sentinel_set: &SentinelSet,
+        sentinel_set: &Deployment,
         node: &Node,
     ) -> Launch<'s> {
         let dir = format!("sentinels-{}", sentinel_set.name.value);
@@ -251,12 +250,12 @@ fn layer(model: &Model, root: &Path, spec: &Path) -> String {
         let dir = root.join("data").join(name).join(node);
         writeln!(text, "[{table}.\"{name}\".nodes.\"{node}\"]\ndata-dir = \"{}\"", dir.display()).unwrap();
     };
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         for node in &deployment.nodes {
             add_node(deployment.target.engine.name(), &deployment.name.value, &node.id.0);
         }
     }
-    for sentinel_set in &model.sentinels {
+    for sentinel_set in model.sentinel_sets() {
         for node in &sentinel_set.nodes {
             add_node("sentinels", &sentinel_set.name.value, &node.id.0);
         }

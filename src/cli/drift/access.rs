@@ -42,7 +42,7 @@ pub(in crate::cli) fn access<'s>(
         user: args.user.clone(),
         password,
         // If servers are selected too, the password is meant for them and is not sent to sentinels.
-        for_sentinels: nodes.iter().all(|node| matches!(node, AnyNode::Sentinel(..))),
+        for_sentinels: nodes.iter().all(|node| node.deployment.is_sentinel()),
     });
     Ok(FleetAccess {
         login,

@@ -148,7 +148,7 @@ fn the_observer_can_compare_sentinels() {
         let deployment = &fleet.model.deployments[0];
         let instances = start_all(&fleet, server, deployment);
         link_replicas(&fleet, deployment, &instances);
-        let set = &fleet.model.sentinels[0];
+        let set = fleet.model.sentinel_sets().next().unwrap();
         let launch = fleet.launch_sentinel(server, set, &set.nodes[0]);
         let sentinel = launch.login(None, "secret-of-env:WATCH").start();
         wait_for_sentinel(&sentinel, "one", 1, 0);

@@ -100,7 +100,7 @@ fn sentinels_only_get_their_commands() {
     for server in Servers::redis_and_valkey() {
         let ports = [Port::reserve_range(3, false), Port::reserve_range(3, false)];
         let fleet = render(&sentinels::spec(server, (ports[0][0].number(), ports[1][0].number())));
-        let set = &fleet.model.sentinels[0];
+        let set = fleet.model.sentinel_sets().next().unwrap();
         let node = &set.nodes[0];
         let requires_password = set.setting(node, "requirepass").is_some();
         let launch = fleet.launch_sentinel(server, set, node);

@@ -61,7 +61,7 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
     let servers = start_all(&fleet, server, deployment);
     link_replicas(&fleet, deployment, &servers);
     let password = "secret-of-env:ADMIN";
-    let sentinel_set = &fleet.model.sentinels[0];
+    let sentinel_set = fleet.model.sentinel_sets().next().unwrap();
     let sentinels = sentinel_set.nodes.iter().map(|node| {
         let launch = fleet.launch_sentinel(server, sentinel_set, node);
         match sentinel_set.setting(node, "requirepass") {
@@ -136,7 +136,7 @@ fn sentinels_are_compared() {
 /// Changes every visible option of a monitored primary on one sentinel.
 fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
     let sentinel = &fixture.sentinels[1];
-    let node = format!("sentinels-main/{}", fixture.fleet.model.sentinels[0].nodes[1].id);
+    let node = format!("sentinels-main/{}", fixture.fleet.model.sentinel_sets().next().unwrap().nodes[1].id);
     let mut tried = 0;
     for directive in directives(fixture.fleet.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };

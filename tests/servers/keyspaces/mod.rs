@@ -91,7 +91,7 @@ fn run_pytest(engine: Engine, minor: &str, topology: &str, with_tls: bool, filte
     } else if topology != "standalone" {
         link_replicas(&fleet, &fleet.model.deployments[0], &instances);
     }
-    for sentinel_set in &fleet.model.sentinels {
+    for sentinel_set in fleet.model.sentinel_sets() {
         instances.push(
             fleet.launch_sentinel(server, sentinel_set, &sentinel_set.nodes[0]).login(None, PASSWORD).start(),
         );

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cachewright_live::memcached::MemcachedClient;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Timeouts};
-use cachewright_model::{AnyNode, Deployment, Topology};
+use cachewright_model::{AnyNode, Deployment, NodeKind, Topology};
 use cachewright_render::{meet_address, sha256_hex};
 use cachewright_servers::text::conf::write_directive;
 
@@ -180,7 +180,7 @@ impl<'a> Fleet<'a> {
         commands: impl Iterator<Item = &'c ServerCommand>,
     ) -> Result<(), StepError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
-        if matches!(node.node, AnyNode::Memcached(..)) {
+        if node.node.deployment.is_memcached() {
             let options = self
                 .connections
                 .get(&(group, name.clone()))
@@ -206,7 +206,7 @@ impl<'a> Fleet<'a> {
     }
 
     pub(super) fn deployment(&self, group: &str) -> Option<&'a Deployment> {
-        self.model.deployments.iter().find(|deployment| deployment.name.value == group)
+        self.model.servers().find(|deployment| deployment.name.value == group)
     }
 
     /// Where replicas and sentinels reach a server.
@@ -241,7 +241,7 @@ impl<'a> Fleet<'a> {
 
         // A takeover: the server must keep its role, and find the data files that it has now.
         if on_host.foreign_unit.is_some() {
-            if let AnyNode::Sentinel(..) = node.node {
+            if node.node.deployment.is_sentinel() {
                 return String::from_utf8(node.read(server.field("config_file")?)?).ok();
             }
             let line = |name: &&str| match server.setting(name)? {
@@ -260,16 +260,18 @@ impl<'a> Fleet<'a> {
         }
 
         // The rendered files name the initial primary. A new node must start with the current one.
-        match node.node {
+        match node.node.kind() {
             _ if !on_host.is_new => None,
-            AnyNode::Sentinel(set, _) => {
-                let lines = self.model.monitored_deployments(set).filter_map(|(deployment, _, monitor)| {
-                    let (host, port) = primary_of(self.group(&deployment.name)?)?;
-                    Some(format!(
-                        "sentinel monitor {} {host} {port} {}\n",
-                        monitor.master_name, monitor.quorum.value
-                    ))
-                });
+            NodeKind::Sentinel => {
+                let lines = self.model.monitored_deployments(node.node.deployment).filter_map(
+                    |(deployment, _, monitor)| {
+                        let (host, port) = primary_of(self.group(&deployment.name)?)?;
+                        Some(format!(
+                            "sentinel monitor {} {host} {port} {}\n",
+                            monitor.master_name, monitor.quorum.value
+                        ))
+                    },
+                );
                 Some(lines.collect::<String>()).filter(|text| !text.is_empty())
             }
             _ => primary_of(group).map(|(host, port)| format!("replicaof {host} {port}\n")),
@@ -284,7 +286,7 @@ impl<'a> Fleet<'a> {
     ) -> Result<(), StepError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
         let own_file = self.observed(&group, name).and_then(|server| server.field("config_file"));
-        if replaces.is_some() && matches!(node.node, AnyNode::Server(..)) {
+        if replaces.is_some() && node.node.deployment.is_server() {
             self.send_and_save(&group, name, Vec::new())?;
         }
         // A server that already runs on our working file has more in it than a seed would.
@@ -334,8 +336,9 @@ impl<'a> Fleet<'a> {
         }
         let set = Group::monitor(self.model, &group.name).map(|(set, _)| set).unwrap_or_default();
         for node in watchers.iter().filter_map(|name| self.declared(&set, name)) {
-            if let (AnyNode::Sentinel(sentinels, sentinel), Some(Topology::Sentinel { monitor, .. })) =
-                (node.node, self.deployment(&group.name).map(|deployment| &deployment.topology))
+            let AnyNode { deployment: sentinels, node: sentinel } = node.node;
+            if let Some(Topology::Sentinel { monitor, .. }) =
+                self.deployment(&group.name).map(|deployment| &deployment.topology)
             {
                 let commands = monitor_commands(sentinels, sentinel, monitor, &host, &port);
                 let commands: Vec<Words> =

@@ -220,7 +220,7 @@ impl<'a> Fleet<'a> {
 
 /// A group, and those whose state its plan depends on: the sentinels of a deployment, and the deployments of sentinels.
 pub(super) fn related_groups(model: &Model, group: &str) -> Vec<String> {
-    let pairs = model.deployments.iter().filter_map(|deployment| {
+    let pairs = model.servers().filter_map(|deployment| {
         Some((deployment.name.value.clone(), Group::monitor(model, &deployment.name)?.0))
     });
     let related = pairs

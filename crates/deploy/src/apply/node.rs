@@ -139,7 +139,7 @@ impl<'m> DeclaredNode<'m> {
             .zip(found.last().cloned().flatten())
             .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
         let has_saved_data = unit.state == UnitState::Stopped
-            && matches!(self.node, AnyNode::Server(..))
+            && self.node.deployment.is_server()
             && (has_moved || entries.any(|name| !name.contains(".conf") && !name.starts_with("users.acl")));
 
         let working = ConfDoc::parse(working_file.unwrap_or_default());
@@ -154,7 +154,7 @@ impl<'m> DeclaredNode<'m> {
             })
         };
         // A sentinel does not report the passwords that it logs in with, so look for them in its working file.
-        let has_old_secrets = matches!(self.node, AnyNode::Sentinel(..))
+        let has_old_secrets = self.node.deployment.is_sentinel()
             && self
                 .files
                 .get(self.layout.conf_file)

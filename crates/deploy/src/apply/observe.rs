@@ -9,7 +9,7 @@ use cachewright_live::{
     Address, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Timeouts, connect_options,
     declared_address, observe_node, run_concurrently,
 };
-use cachewright_model::{AnyNode, Model, SecretSource, Topology, is_loopback};
+use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::text::acl::Sensitive;
 
@@ -172,10 +172,7 @@ impl<'a> Fleet<'a> {
         let options = |login| connect_options(self.model, &[node.node], &access(login)).remove(0);
         let base = options(None)?;
         let from_cli = self.access.login.clone().and_then(|login| options(Some(login)).ok()?.login);
-        let admin = match node.node {
-            AnyNode::Server(deployment, _) => deployment.admin().map(|admin| admin.name.value.clone()),
-            _ => None,
-        };
+        let admin = node.node.deployment.admin().map(|admin| admin.name.value.clone());
 
         // The likely logins first, then every known password with every user that may be an admin, then none.
         let preferred: Vec<Credentials> = from_cli.into_iter().chain(base.login.clone()).collect();
@@ -290,7 +287,7 @@ impl<'a> Fleet<'a> {
                 .filter(|node| !node.host.is_empty())
                 .map(|node| (node.host, node.port));
             let in_cluster = server.server().is_some_and(|state| state.cluster_nodes.is_some());
-            let is_replicated = matches!(server.node, Some(AnyNode::Server(deployment, _)) if !matches!(deployment.topology, Topology::Standalone));
+            let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
             let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
             trusted.extend(peers.chain(upstream).map(|address| (server.group.clone(), address)));
             reported.extend(server.follower_addresses());
@@ -422,12 +419,9 @@ impl<'a> Fleet<'a> {
 
     /// Logs in as on the declared servers of its deployment. Without a role in it, only its unit matters.
     fn read_undeclared(&mut self, mut server: Observed<'a>) -> Result<Observed<'a>, HostError> {
-        let has_roles = |node: &AnyNode<'_>| matches!(node, AnyNode::Server(deployment, _) if !matches!(deployment.topology, Topology::Standalone));
-        let peers = self
-            .nodes
-            .iter()
-            .zip(&self.logins)
-            .filter(|(node, _)| node.node.group_dir() == server.group && has_roles(&node.node));
+        let peers = self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
+            node.node.group_dir() == server.group && !node.node.deployment.is_standalone()
+        });
         let Some((peer, Ok(ways))) = peers.max_by_key(|(_, ways)| ways.as_ref().map_or(0, Vec::len)) else {
             return Ok(server);
         };

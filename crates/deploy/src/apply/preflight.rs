@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_live::ClientError;
-use cachewright_model::AnyNode;
 
 use super::fleet::Fleet;
 use super::host::HostError;
@@ -41,7 +40,10 @@ impl Fleet<'_> {
                 continue;
             };
             let mut found = node.check_host(host).map_err(|error| self.host_error(node, &error))?;
-            if matches!(node.node, AnyNode::Server(deployment, _) if !deployment.users.is_empty() && deployment.admin().is_none())
+            let deployment = node.node.deployment;
+            if deployment.is_server()
+                && !deployment.users.is_empty()
+                && deployment.admin().is_none()
                 && self.access.login.as_ref().is_none_or(|login| login.user.is_none())
             {
                 found.push(format!("`{group}` has no user that may change its servers: declare one with `rules = \"~* +@all\"`"));

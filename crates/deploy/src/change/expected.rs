@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use cachewright_live::{Identity, LiveSettings, MemcachedState, NodeState, SentinelState, ServerState};
 use cachewright_model::{
-    AnyNode, Deployment, ExpectedValue, Model, Node, Sentinel, SentinelSet, Setting, readable_config,
+    AnyNode, Deployment, ExpectedValue, Model, Node, NodeKind, Setting, readable_config,
 };
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directives};
 use cachewright_servers::catalog::{Target, Version, directive};
@@ -25,25 +25,22 @@ pub(crate) fn expected(
     compared_with: &AnyNode<'_>,
     secrets: &SecretCache<'_>,
 ) -> NodeState {
-    let target = match compared_with {
-        AnyNode::Server(deployment, _) => deployment.target,
-        AnyNode::Sentinel(set, _) => set.target,
-        AnyNode::Memcached(deployment, _) => deployment.target,
-    };
-    let sentinel = matches!(node, AnyNode::Sentinel(..));
+    let target = *compared_with.target();
+    let sentinel = node.deployment.is_sentinel();
     let identity =
         Identity { engine: target.engine, version: target.versions.last, fork: None, is_sentinel: sentinel };
-    match node {
-        AnyNode::Server(deployment, node) => {
+    let AnyNode { deployment, node } = *node;
+    match deployment.kind {
+        NodeKind::Server => {
             let channels = compared_with.setting("acl-pubsub-default");
             NodeState::Server(Box::new(expected_server_state(
                 deployment, node, target, identity, channels, secrets,
             )))
         }
-        AnyNode::Sentinel(set, node) => {
-            NodeState::Sentinel(Box::new(self::expected_sentinel_state(model, set, node, identity, secrets)))
-        }
-        AnyNode::Memcached(deployment, node) => {
+        NodeKind::Sentinel => NodeState::Sentinel(Box::new(self::expected_sentinel_state(
+            model, deployment, node, identity, secrets,
+        ))),
+        NodeKind::Memcached => {
             // Defaults differ between versions.
             let rows = memcached::expected_stats(node, deployment.target.versions.last).into_iter();
             let settings = Some(rows.map(|(name, row)| (name.to_owned(), row.printed)).collect());
@@ -119,8 +116,8 @@ fn acl_list(
 
 fn expected_sentinel_state(
     model: &Model,
-    set: &SentinelSet,
-    sentinel: &Sentinel,
+    set: &Deployment,
+    sentinel: &Node,
     identity: Identity,
     secrets: &SecretCache<'_>,
 ) -> SentinelState {

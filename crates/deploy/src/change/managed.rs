@@ -47,7 +47,7 @@ impl<'d> Cache<'d> {
     }
 
     fn maxmemory(self) -> Option<u64> {
-        EffectiveConfig::for_server(self.deployment, self.deployment.nodes.first()?).bytes("maxmemory")
+        EffectiveConfig::new(self.deployment, self.deployment.nodes.first()?).bytes("maxmemory")
     }
 
     /// The value for a report, and where the spec sets it. `None` if the service chooses it, or does not have it.

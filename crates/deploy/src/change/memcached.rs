@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_live::MemcachedState;
-use cachewright_model::{Memcached, Node};
+use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, StatFormat, option, options};
 use cachewright_servers::value::{option_value_from_stat, option_value_to_stat};
@@ -28,7 +28,7 @@ const TEMP_LRU: &str = "temp_lru";
 const TEMPORARY_TTL: &str = "temporary_ttl";
 
 /// All differences of a memcached.
-pub(super) fn compare(deployment: &Memcached, node: &Node, reported: &MemcachedState) -> Vec<Change> {
+pub(super) fn compare(deployment: &Deployment, node: &Node, reported: &MemcachedState) -> Vec<Change> {
     let mut differences = Vec::new();
     differences.extend(server::compare_version(
         &reported.identity,

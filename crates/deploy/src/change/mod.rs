@@ -23,7 +23,7 @@ mod versions;
 use std::collections::BTreeMap;
 
 use cachewright_live::{Error, Identity, NodeState};
-use cachewright_model::{AnyNode, Checked, Model, SecretSource};
+use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 
 pub(crate) use self::group::monitor::monitor_commands;
 pub(crate) use self::group::roles::same_host;
@@ -119,19 +119,18 @@ pub(crate) fn compare_node(
     secrets: &SecretCache<'_>,
 ) -> Result<Vec<Change>, Error> {
     let unexpected = |identity: &Identity| Err(Error::UnknownServer(identity.to_string()));
-    match (node, state) {
+    let AnyNode { deployment, node } = *node;
+    match (deployment.kind, state) {
         (_, NodeState::Unknown(error)) => Err(error.clone()),
-        (AnyNode::Server(deployment, node), NodeState::Server(reported))
-            if !reported.identity.is_sentinel =>
-        {
+        (NodeKind::Server, NodeState::Server(reported)) if !reported.identity.is_sentinel => {
             let compare =
                 if deployment.managed.is_some() { managed::compare_endpoint } else { server::compare };
             Ok(compare(deployment, node, reported, secrets))
         }
-        (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
-            Ok(sentinel::compare(model, set, node, reported, secrets))
+        (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
+            Ok(sentinel::compare(model, deployment, node, reported, secrets))
         }
-        (AnyNode::Memcached(deployment, node), NodeState::Memcached(reported)) => {
+        (NodeKind::Memcached, NodeState::Memcached(reported)) => {
             Ok(memcached::compare(deployment, node, reported))
         }
         (_, NodeState::Server(reported)) => unexpected(&reported.identity),
@@ -172,7 +171,7 @@ fn compare_certificates(
     for ((node, state), report) in states.iter().zip(reports) {
         let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
-        let supports_config_set = matches!(node, AnyNode::Server(..));
+        let supports_config_set = node.deployment.is_server();
         differences.extend(certificate::compare(
             spec,
             served,

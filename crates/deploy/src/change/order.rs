@@ -16,7 +16,7 @@ pub(crate) fn sort(changes: &mut Vec<Change>, old_node: &AnyNode<'_>, node: &Any
         let needs_more_files =
             is_setting(change, "maxclients") && client_files(node) > client_files(old_node);
         // `apply` restarts a sentinel for every change, because it does not report all of its settings.
-        let is_for_sentinel = matches!(node, AnyNode::Sentinel(..))
+        let is_for_sentinel = node.deployment.is_sentinel()
             && matches!(change.action, Some(Action::Commands(_) | Action::Risky { .. }));
         match &mut change.action {
             Some(Action::Risky { commands, kind: Some(_), .. }) if is_for_sentinel => commands.clear(),
@@ -67,11 +67,11 @@ fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static s
             let settings = server.settings.as_ref().ok()?;
             let saves = settings.get("appendonly") == Some(b"yes")
                 || settings.get("save").is_none_or(|save| !save.is_empty());
-            let has_replicas = matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas());
+            let has_replicas = node.deployment.has_replicas();
             // A container hands over to a replica before it stops.
             let hands_over = has_replicas
                 && node.platform().has_containers()
-                && !matches!(node, AnyNode::Server(deployment, _) if matches!(deployment.topology, Topology::Replicated { .. }));
+                && !matches!(node.deployment.topology, Topology::Replicated { .. });
             (!saves && !hands_over).then_some(if has_replicas {
                 "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first"
             } else {

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{Identity, LiveSettings, SentinelState};
-use cachewright_model::{Model, Sentinel, SentinelSet, Setting, SettingValue};
+use cachewright_model::{Deployment, Model, Node, Setting, SettingValue};
 use cachewright_servers::catalog::sentinel::{
     SentinelDirective, SentinelFacts, SentinelScope, behaviour, directives,
 };
@@ -18,8 +18,8 @@ pub(super) const LOGLEVEL: &str = "loglevel";
 /// All differences of a sentinel, except for those of the deployments that it should monitor.
 pub(super) fn compare(
     model: &Model,
-    set: &SentinelSet,
-    sentinel: &Sentinel,
+    set: &Deployment,
+    sentinel: &Node,
     reported: &SentinelState,
     secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
@@ -39,7 +39,7 @@ pub(super) fn compare(
 /// Reports monitored primaries that are not in the spec.
 fn report_unknown_primaries(
     model: &Model,
-    set: &SentinelSet,
+    set: &Deployment,
     reported: &SentinelState,
     differences: &mut Vec<Change>,
 ) {
@@ -71,8 +71,8 @@ fn report_unknown_primaries(
 }
 
 struct SentinelComparison<'s> {
-    sentinel_set: &'s SentinelSet,
-    sentinel: &'s Sentinel,
+    sentinel_set: &'s Deployment,
+    sentinel: &'s Node,
     identity: &'s Identity,
     secrets: &'s SecretCache<'s>,
 }
@@ -187,7 +187,7 @@ pub(super) fn has_name(directive: &SentinelDirective, name: &str) -> bool {
 }
 
 /// The declared log level, or the default.
-pub(super) fn loglevel(set: &SentinelSet, sentinel: &Sentinel, version: Version) -> Option<String> {
+pub(super) fn loglevel(set: &Deployment, sentinel: &Node, version: Version) -> Option<String> {
     match set.setting(sentinel, LOGLEVEL).map(|setting| &setting.value) {
         Some(SettingValue::Value(value)) => Some(value.to_string()),
         _ => Some(directive(set.target, LOGLEVEL)?.at(version)?.default?.to_owned()),

@@ -7,7 +7,7 @@ use cachewright_diagnostic::{Span, pluralize};
 use cachewright_live::Identity;
 use cachewright_model::spec::UserPassword;
 use cachewright_model::users::{AclSelector, Permissions, evaluate_rules};
-use cachewright_model::{Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
+use cachewright_model::{Deployment, Node, Setting, SettingValue, User};
 use cachewright_render::{password_hash, password_index, sha256_hex};
 use cachewright_servers::catalog::{Catalog, Engine, Version, acl};
 use cachewright_servers::text::acl::{AclFile, AclRule, Sensitive, write_rule};
@@ -68,7 +68,7 @@ impl<'d> DeclaredUsers<'d> {
         }
     }
 
-    pub(super) fn for_sentinel(set: &'d SentinelSet, sentinel: &'d Sentinel, engine: Engine) -> Self {
+    pub(super) fn for_sentinel(set: &'d Deployment, sentinel: &'d Node, engine: Engine) -> Self {
         DeclaredUsers {
             users: &set.users,
             requirepass: set.setting(sentinel, "requirepass"),

@@ -91,10 +91,8 @@ fn unknown_settings_warning(
 }
 
 fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target, &'h ServerState)> {
-    match (node, state) {
-        (AnyNode::Server(deployment, _), NodeState::Server(unsilenced)) => {
-            Some((&deployment.target, unsilenced))
-        }
+    match state {
+        NodeState::Server(reported) if node.deployment.is_server() => Some((node.target(), reported)),
         _ => None,
     }
 }

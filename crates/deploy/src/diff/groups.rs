@@ -8,9 +8,9 @@ use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     let mut changes = Vec::new();
-    for deployment in &new.deployments {
+    for deployment in new.servers() {
         let name = &deployment.name.value;
-        let Some(previous) = old.deployments.iter().find(|other| other.name.value == *name) else { continue };
+        let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
         let (before, after) = ((old, previous), (new, deployment));
         let layout = slot_assignment_change(before, after).or_else(|| membership_change(before, after));
         let found = topology_change(previous, deployment).into_iter().chain(layout);

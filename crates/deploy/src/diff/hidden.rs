@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, Monitor, Node, SentinelSet, User};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, User};
 use cachewright_servers::catalog::memcached::option;
 use cachewright_servers::catalog::sentinel::directive;
 
@@ -19,28 +19,29 @@ pub(super) fn add_unreported_changes(
     new_node: &AnyNode<'_>,
     changes: &mut Vec<Change>,
 ) {
-    match (old_node, new_node) {
-        (AnyNode::Server(before, _), AnyNode::Server(deployment, _)) => {
-            compare_password_references(&before.users, &deployment.users, changes);
+    let (before, after) = (old_node.deployment, new_node.deployment);
+    match (before.kind, after.kind) {
+        (NodeKind::Server, NodeKind::Server) => {
+            compare_password_references(&before.users, &after.users, changes)
         }
-        (AnyNode::Sentinel(before, _), AnyNode::Sentinel(sentinel_set, _)) => {
-            compare_password_references(&before.users, &sentinel_set.users, changes);
-            for (deployment, _, monitor) in new.monitored_deployments(sentinel_set) {
+        (NodeKind::Sentinel, NodeKind::Sentinel) => {
+            compare_password_references(&before.users, &after.users, changes);
+            for (deployment, _, monitor) in new.monitored_deployments(after) {
                 let same = old
                     .monitored_deployments(before)
                     .find(|(other, ..)| other.name.value == deployment.name.value);
                 if let Some((.., old_monitor)) = same {
-                    compare_sentinel_credentials((before, old_monitor), (sentinel_set, monitor), changes);
+                    compare_sentinel_credentials((before, old_monitor), (after, monitor), changes);
                 }
             }
         }
-        (AnyNode::Memcached(_, before), AnyNode::Memcached(deployment, node)) => {
-            let version = deployment.target.versions.last;
+        (NodeKind::Memcached, NodeKind::Memcached) => {
+            let version = after.target.versions.last;
             let is_hidden = |name: &str| {
                 let facts = option(name).and_then(|option| option.at(version));
                 facts.is_none_or(|facts| facts.stat.is_none())
             };
-            compare_unreported_options(before, node, &is_hidden, changes);
+            compare_unreported_options(old_node.node, new_node.node, &is_hidden, changes);
         }
         _ => {}
     }
@@ -104,8 +105,8 @@ fn compare_password_references(old: &[User], new: &[User], changes: &mut Vec<Cha
 
 /// Compares the credentials with which sentinels log in to a deployment.
 fn compare_sentinel_credentials(
-    (old_set, old): (&SentinelSet, &Monitor),
-    (sentinel_set, monitor): (&SentinelSet, &Monitor),
+    (old_set, old): (&Deployment, &Monitor),
+    (sentinel_set, monitor): (&Deployment, &Monitor),
     changes: &mut Vec<Change>,
 ) {
     let (before, after) = (auth_options(old_set, old), auth_options(sentinel_set, monitor));
@@ -147,7 +148,7 @@ struct AuthOption {
 }
 
 /// The effective `auth-user` and `auth-pass`. The deployment's settings override the sentinel set's `auth`.
-fn auth_options(sentinel_set: &SentinelSet, monitor: &Monitor) -> BTreeMap<&'static str, AuthOption> {
+fn auth_options(sentinel_set: &Deployment, monitor: &Monitor) -> BTreeMap<&'static str, AuthOption> {
     let mut all = BTreeMap::new();
     if let Some(login) = &sentinel_set.auth {
         if let Some(user) = &login.user {

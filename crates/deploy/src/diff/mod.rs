@@ -260,7 +260,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
     let mut change = Change { class: ChangeClass::Changed, note: None, ..change };
     match &change.subject {
         // The default directory depends on the engine, so the user may not know that it changes.
-        Subject::Setting(name) if name == "dir" && matches!(new_node, AnyNode::Server(..)) => {
+        Subject::Setting(name) if name == "dir" && new_node.deployment.is_server() => {
             change.action = Some(Action::risky_restart(
                 Risk::DataLoss,
                 "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
@@ -318,11 +318,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
 }
 
 fn has_users(node: &AnyNode<'_>) -> bool {
-    match node {
-        AnyNode::Server(deployment, _) => !deployment.users.is_empty(),
-        AnyNode::Sentinel(set, _) => !set.users.is_empty(),
-        AnyNode::Memcached(..) => false,
-    }
+    !node.deployment.users.is_empty()
 }
 
 /// The name of the secret that a setting refers to.

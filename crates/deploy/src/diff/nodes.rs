@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_model::{AnyNode, Model, NodeKind};
 
 use super::NodeDiff;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
@@ -111,16 +111,16 @@ pub(super) fn added(node: AnyNode<'_>) -> NodeDiff<'_> {
 }
 
 pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
-    let is_managed = matches!(node, AnyNode::Server(deployment, _) if deployment.managed.is_some());
-    let risk = match node {
-        AnyNode::Server(..) if is_managed => {
+    let is_managed = node.deployment.managed.is_some();
+    let risk = match node.kind() {
+        NodeKind::Server if is_managed => {
             "it is deleted with its data; under a new name, a cache starts empty"
         }
-        AnyNode::Server(deployment, _) if matches!(deployment.topology, Topology::Standalone) => {
+        NodeKind::Server if node.deployment.is_standalone() => {
             "no other server has its data; make sure that no client uses it"
         }
-        AnyNode::Server(..) | AnyNode::Sentinel(..) => "make sure that no client depends on its address",
-        AnyNode::Memcached(..) => "its items are lost; remove it from the clients first",
+        NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
+        NodeKind::Memcached => "its items are lost; remove it from the clients first",
     };
     let action = Action::risky_restart(if is_managed { Risk::DataLoss } else { Risk::Removal }, risk);
     let change = Change::new(

@@ -58,7 +58,8 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
     }
     let (old, new) = (old.1, new.1);
     let mut changes = Vec::new();
-    if let (AnyNode::Server(before, _), AnyNode::Server(after, _)) = (old, new) {
+    let (before, after) = (old.deployment, new.deployment);
+    if before.is_server() && after.is_server() {
         if after.managed.is_some() {
             return (managed::compare(before, after, OldSide::Spec), true);
         }

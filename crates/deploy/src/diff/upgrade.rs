@@ -23,17 +23,13 @@ pub(super) fn version_change(
         return None;
     }
     let to_value = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
-    let span = match new_node {
-        AnyNode::Server(deployment, _) => deployment.version_span,
-        AnyNode::Sentinel(set, _) => set.version_span,
-        AnyNode::Memcached(deployment, _) => deployment.version_span,
-    };
+    let span = new_node.deployment.version_span;
     let change = Change::new(Subject::Version, ChangeClass::Changed, to_value(new), to_value(old))
         .action(Action::Restart)
         .with_span(Some(span));
     let facts = |target: &Target| minor(target, target.versions.first);
     let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
-    if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {
+    if (old.engine, before.range) == (new.engine, after.range) || !new_node.deployment.is_server() {
         return Some(change);
     }
     let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
@@ -60,7 +56,7 @@ pub(super) fn version_change(
         notes
             .push(format!("copy each data folder before the first start, to be able to go back: {rollback}"));
     }
-    if matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas()) {
+    if new_node.deployment.has_replicas() {
         notes.push("restart replicas first: an old one may not be able to follow a new primary".to_owned());
     }
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
@@ -174,11 +170,7 @@ fn same_rules(a: &User, b: &User) -> bool {
 }
 
 fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
-    match *node {
-        AnyNode::Server(deployment, _) => &deployment.users,
-        AnyNode::Sentinel(set, _) => &set.users,
-        AnyNode::Memcached(..) => &[],
-    }
+    &node.deployment.users
 }
 
 fn compare_permissions(

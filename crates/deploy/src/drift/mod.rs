@@ -62,10 +62,9 @@ pub fn detect<'m>(
     // Before the managed caches are added, because it pairs each report with one of `states`.
     let steps = plan::for_drift(model, &states, &nodes);
     nodes.extend(reported.into_iter().filter_map(|node: AnyNode<'m>| {
-        let AnyNode::Server(deployment, _) = node else { return None };
         Some(NodeReport {
             node,
-            outcome: compare_reported(deployment, service(&node)?).map_err(Error::Service),
+            outcome: compare_reported(node.deployment, service(&node)?).map_err(Error::Service),
             accepted: Vec::new(),
         })
     }));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cachewright_live::declared_address;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, Topology, User, identifier};
+use cachewright_model::{AnyNode, Model, User, identifier};
 use cachewright_render::client_binary;
 
 use crate::local::LocalFleet;
@@ -50,13 +50,10 @@ fn python_command(model: &Model, nodes: &[AnyNode<'_>], fleet: &LocalFleet) -> O
 }
 
 fn client_command(model: &Model, node: &AnyNode<'_>, fleet: &LocalFleet) -> Option<String> {
-    let (admin, is_cluster) = match node {
-        AnyNode::Server(deployment, _) => {
-            (deployment.admin(), matches!(deployment.topology, Topology::Cluster { .. }))
-        }
-        AnyNode::Sentinel(..) => (None, false),
-        AnyNode::Memcached(..) => return None,
-    };
+    if node.deployment.is_memcached() {
+        return None;
+    }
+    let (admin, is_cluster) = (node.deployment.admin(), node.deployment.in_cluster());
     let mut words = Vec::new();
     if let Some(SecretRef::File(name) | SecretRef::Env(name)) =
         admin.and_then(User::plain_password).or_else(|| node.setting("requirepass")?.secret())

@@ -95,9 +95,7 @@ fn small(bytes: u64) -> u64 {
 }
 
 fn group_table<'t>(root: &'t mut RawTable, node: &AnyNode<'_>) -> Option<&'t mut RawTable> {
-    let section =
-        if matches!(node, AnyNode::Sentinel(..)) { "sentinels" } else { node.target().engine.name() };
-    table_mut(table_mut(root, section)?, node.group_name())
+    table_mut(table_mut(root, node.deployment.section())?, node.group_name())
 }
 
 /// Declares the nodes of containers and managed services as hosts.
@@ -116,10 +114,7 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
             .entries
             .retain(|key, _| !["hosts", "initial-primary", "pins", "survives"].contains(&key.as_str()));
         group.set("platform", text(Platform::Hosts.name()), span);
-        let AnyNode::Server(deployment, _) = first else {
-            group.set("hosts", list(nodes), span);
-            continue;
-        };
+        let deployment = first.deployment;
         if matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. }) {
             group.set("initial-primary", text(first.id()), span);
             group.set("replicas", list(&nodes[1..]), span);
@@ -235,8 +230,8 @@ impl Rewriter<'_> {
             }
         }
         // `up` runs `apply`, which needs a user that may change the servers.
-        if let AnyNode::Server(deployment, _) = node
-            && deployment.admin().is_none()
+        if node.deployment.is_server()
+            && node.deployment.admin().is_none()
             && let Some(users) = table_mut(group, "users")
         {
             let password = table([("env", text("LOCAL_ADMIN_PASSWORD"))], span);

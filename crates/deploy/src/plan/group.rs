@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Model, SentinelSet, Shard, Slots, Topology};
+use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
 
 use super::work::Work;
 
@@ -224,10 +224,10 @@ impl Member {
 impl Group {
     /// A group without members. One that is not in the spec counts as standalone.
     pub(super) fn new(model: &Model, name: &str) -> Self {
-        let kind = match AnyNode::all(model).find(|node| node.group_dir() == name) {
-            Some(AnyNode::Sentinel(..)) => GroupKind::Sentinels,
-            Some(AnyNode::Memcached(..)) => GroupKind::Memcached,
-            Some(AnyNode::Server(deployment, _)) => {
+        let kind = match model.deployments.iter().find(|deployment| deployment.dir_name() == name) {
+            Some(deployment) if deployment.is_sentinel() => GroupKind::Sentinels,
+            Some(deployment) if deployment.is_memcached() => GroupKind::Memcached,
+            Some(deployment) => {
                 let name_of = |index: usize| deployment.nodes[index].id.to_string();
                 let shard = |shard: &Shard| DeclaredShard {
                     members: shard.nodes().map(name_of).collect(),
@@ -248,9 +248,9 @@ impl Group {
 
     /// The group of the sentinels that monitor a deployment, and their name for it.
     pub fn monitor<'m>(model: &'m Model, deployment: &str) -> Option<(String, &'m str)> {
-        match &model.deployments.iter().find(|other| other.name.value == deployment)?.topology {
+        match &model.servers().find(|other| other.name.value == deployment)?.topology {
             Topology::Sentinel { monitor, .. } => {
-                Some((SentinelSet::dir_name(&monitor.sentinel_set), &monitor.master_name))
+                Some((sentinels_dir(&monitor.sentinel_set), &monitor.master_name))
             }
             _ => None,
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::spec::Platform;
-use cachewright_model::{AnyNode, Model, Slots, Topology};
+use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
 
@@ -75,11 +75,11 @@ impl<'m> Specs<'m> {
             has_unit: true,
             priority: Member::declared(old).wanted_priority,
             can_hand_over: old.target().versions.last >= HANDOVER_SINCE,
-            data: Data { has_keys: !matches!(old, AnyNode::Sentinel(..)), ..Data::default() },
+            data: Data { has_keys: !old.deployment.is_sentinel(), ..Data::default() },
             ..Member::default()
         };
-        let AnyNode::Server(deployment, node) = *old else { return member };
-        let name_of = |index: usize| self.name(&AnyNode::Server(deployment, &deployment.nodes[index]));
+        let AnyNode { deployment, node } = *old;
+        let name_of = |index: usize| self.name(&AnyNode::new(deployment, &deployment.nodes[index]));
         let index = deployment.nodes.iter().position(|other| other.id == node.id).unwrap_or_default();
         let (primary, shard) = deployment.topology.primary_and_shard(index);
         if primary != index {
@@ -100,8 +100,7 @@ impl<'m> Specs<'m> {
         let has_host = |node: &AnyNode<'m>| {
             self.new.hosts.iter().any(|host| host.address.as_str() == address(self.old, node).0)
         };
-        let has_peers = matches!(old, AnyNode::Sentinel(..))
-            || matches!(old, AnyNode::Server(deployment, _) if !matches!(deployment.topology, Topology::Standalone));
+        let has_peers = old.deployment.is_sentinel() || !old.deployment.is_standalone();
         let is_kept_peer =
             |node: &AnyNode<'m>| has_peers && node.group_dir() == old.group_dir() && has_host(node);
         if !has_host(old) && !self.old_nodes.values().any(is_kept_peer) {
@@ -140,7 +139,7 @@ impl<'m> Specs<'m> {
             restart,
             lacks_open_files: client_files(old) < client_files(node),
             accepts_requirepass: false,
-            loads_data: matches!(old, AnyNode::Server(deployment, _) if deployment.has_replicas() || saves_data(old)),
+            loads_data: old.deployment.has_replicas() || saves_data(old),
         };
         let entry = diff.nodes.iter().find(|entry| entry.node.name() == node.name());
         let changes = entry.map_or(&[][..], |entry| &entry.reported);

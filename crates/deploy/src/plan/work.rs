@@ -1,6 +1,6 @@
 //! Sorts the differences of one node into live updates and reasons for a restart.
 
-use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, minor};
 
 use super::step::{Blocker, Phase, Warning};
@@ -101,8 +101,11 @@ impl Work {
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
         let is_default_user = subject.name() == Some("default") || setting == "requirepass";
-        let is_derived = matches!(node, AnyNode::Server(deployment, _)
-            if deployment.users.iter().any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some()));
+        let is_derived = node
+            .deployment
+            .users
+            .iter()
+            .any(|user| Some(user.name.as_str()) == subject.name() && user.derived_from.is_some());
         // The phases keep replicas and sentinels logged in. A user that the spec declares may have other clients.
         risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
 
@@ -115,22 +118,23 @@ impl Work {
             _ => Phase::Configure,
         };
 
-        let needs_restart = match (node, setting) {
+        let needs_restart = match (node.kind(), setting) {
             // The planner has steps of its own for these.
             (_, "replica-priority") => return,
-            (AnyNode::Sentinel(..), _)
+            (NodeKind::Sentinel, _)
                 if commands.iter().any(|command| command.name() == "SENTINEL MONITOR") =>
             {
                 return;
             }
-            (AnyNode::Server(..), "cluster-enabled") => return self.blockers.push(Blocker::ClusterMode),
-            (AnyNode::Server(deployment, _), "tls-cluster" | "tls-replication")
-                if deployment.nodes.len() > 1 && is_used_between_nodes(&deployment.topology, setting) =>
+            (NodeKind::Server, "cluster-enabled") => return self.blockers.push(Blocker::ClusterMode),
+            (NodeKind::Server, "tls-cluster" | "tls-replication")
+                if node.deployment.nodes.len() > 1
+                    && is_used_between_nodes(&node.deployment.topology, setting) =>
             {
                 return self.blockers.push(Blocker::InterNodeTls(setting.to_owned()));
             }
             // A sentinel reports only some of its settings, and has no clients to lose.
-            (AnyNode::Sentinel(..), _) | (_, "port" | "tls-port") => true,
+            (NodeKind::Sentinel, _) | (_, "port" | "tls-port") => true,
             // The server refuses more clients than its limit of open files allows, and only a restart raises
             // that.
             (_, "maxclients") if known.lacks_open_files => true,
@@ -242,7 +246,7 @@ impl Update {
 
 /// Whether the settings in the spec keep the keys across a clean restart.
 pub(super) fn saves_data(node: &AnyNode<'_>) -> bool {
-    if !matches!(node, AnyNode::Server(..)) {
+    if !node.deployment.is_server() {
         return false;
     }
     node.config().is_some_and(|config| {
@@ -261,12 +265,8 @@ fn is_used_between_nodes(topology: &Topology, setting: &str) -> bool {
 
 /// The users that replicas and sentinels log in as.
 fn internal_users<'m>(model: &'m Model, node: &AnyNode<'m>) -> impl Iterator<Item = &'m str> {
-    let logins = match node {
-        AnyNode::Server(deployment, _) => [
-            deployment.replication.as_ref(),
-            model.sentinels_of(deployment).and_then(|set| set.auth.as_ref()),
-        ],
-        _ => [None, None],
-    };
+    let deployment = node.deployment;
+    let logins =
+        [deployment.replication.as_ref(), model.sentinels_of(deployment).and_then(|set| set.auth.as_ref())];
     logins.into_iter().flatten().map(|login| login.user.as_ref().map_or("default", |user| user.as_str()))
 }

@@ -2,24 +2,23 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Model, Node, NodeGroup, Origin};
+use cachewright_model::{Deployment, Model, Node, Origin};
 
 use crate::rule;
 
 rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
         };
-        let servers = NodeGroup::from_deployment(deployment);
         let refusing: Vec<&Node> =
-            deployment.nodes.iter().filter(|node| never_evicts(&servers, node)).collect();
+            deployment.nodes.iter().filter(|node| never_evicts(deployment, node)).collect();
         let Some(first) = refusing.first() else { continue };
         let name = &deployment.name.value;
         let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
-        let origin = servers.config_for(first).setting("maxmemory-policy").map(|setting| setting.origin);
+        let origin = deployment.config_for(first).setting("maxmemory-policy").map(|setting| setting.origin);
         let mut diagnostic = match origin.and_then(Origin::span) {
             Some(policy) => {
                 Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
@@ -42,7 +41,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
-fn never_evicts<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
+fn never_evicts<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
     let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
     limited && servers.config_for(node).enum_value("maxmemory-policy") == Some("noeviction")
 }

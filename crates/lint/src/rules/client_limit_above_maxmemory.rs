@@ -1,7 +1,7 @@
 //! Detects a `maxmemory-clients` that is never reached, because `maxmemory` is reached first.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 use cachewright_servers::value::{Value, format_size_rounded};
 
 use crate::nodes::group_by_span;
@@ -10,9 +10,9 @@ use crate::rule;
 rule!("client-limit-above-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let span = |server: &EffectiveConfig<'_>| Some(excessive_client_limit(server)?.2);
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), span) {
+        for (span, nodes) in group_by_span(deployment, span) {
             let Some((server, (clients, memory, _))) =
                 nodes.first().and_then(|server| Some((server, excessive_client_limit(server)?)))
             else {

@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // If peers are refused too, `peers-locked-out` reports the same cause.
         if peers_locked_out::first_protected_node(model, deployment).is_none() {
             diagnostics.extend(check_deployment(model, deployment));
@@ -73,7 +73,7 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (config, port) = (server.redis()?, server.published_port());
     let has_remote_clients =
         port.is_some() || (server.runtime.is_alone_on_network() && server.is_unset("unixsocket"));
-    let refuses = !server.requires_login()? && refuses_other_hosts(config.group.deployment?, config.node);
+    let refuses = !server.requires_login()? && refuses_other_hosts(config.deployment, config.node);
     let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, "requirepass");
     if !has_remote_clients || !refuses || has_other_finding {
         return None;

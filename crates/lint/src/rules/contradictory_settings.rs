@@ -1,7 +1,7 @@
 //! Detects combinations of settings with which a server does not start.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, builtin};
-use cachewright_model::{Model, Node, NodeGroup};
+use cachewright_model::{Deployment, Model, Node};
 use cachewright_servers::value::StartupError;
 
 use crate::nodes::startup_errors;
@@ -10,16 +10,16 @@ use crate::rule;
 rule!(builtin::CONTRADICTORY_SETTINGS);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         for (problem, node) in startup_errors(servers) {
             // If the spec has a `tls` table but the build lacks TLS, `incomplete-tls` reports it.
-            if problem == StartupError::TlsNotBuilt && servers.tls_spec.is_some() {
+            if problem == StartupError::TlsNotBuilt && servers.spec.tls.is_some() {
                 continue;
             }
             if let Some(problem) = contradiction(problem)
                 && !servers.has_invalid(problem.directives)
             {
-                diagnostics.push(diagnose(&servers, node, &problem));
+                diagnostics.push(diagnose(servers, node, &problem));
             }
         }
     }
@@ -92,7 +92,7 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
     }
 }
 
-fn diagnose(servers: &NodeGroup<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
+fn diagnose(servers: &Deployment, node: &Node, problem: &Contradiction) -> Diagnostic {
     let mut spans = problem.directives.iter().filter_map(|name| {
         let setting = node.overrides.get(name).or_else(|| servers.shared_settings.get(name))?;
         Some((*name, setting.origin.span()?))

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
@@ -11,7 +11,7 @@ use crate::rule;
 rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.extend(check_deployment(deployment));
     }
 }
@@ -19,7 +19,6 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     const SETTING: &str = "cluster-require-full-coverage";
     let Topology::Cluster { shards } = &deployment.topology else { return None };
-    let servers = NodeGroup::from_deployment(deployment);
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let has_no_replicas =
         shards.len() > 1 && replication_groups(deployment).iter().all(|(_, replicas)| replicas.is_empty());
@@ -28,12 +27,13 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     if !is_cache
         || !has_no_replicas
         || declares_survives
-        || servers.has_invalid(&[SETTING, "config", "profiles"])
+        || deployment.has_invalid(&[SETTING, "config", "profiles"])
     {
         return None;
     }
-    let node = servers.nodes.iter().find(|node| servers.config_for(node).boolean(SETTING) == Some(true))?;
-    let span = match servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
+    let node =
+        deployment.nodes.iter().find(|node| deployment.config_for(node).boolean(SETTING) == Some(true))?;
+    let span = match deployment.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
         Some(setting_span) => setting_span,
         None => deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span),
     };

@@ -1,16 +1,15 @@
 //! Detects keyspaces that are used atomically in a cluster but have no common hash tag.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Keyspace, Model, NodeGroup};
+use cachewright_model::{Keyspace, Model};
 
 use crate::rule;
 
 rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (keyspace, deployment) in model
-        .keyspaces_with_deployments()
-        .filter(|(_, deployment)| NodeGroup::from_deployment(deployment).in_cluster())
+    for (keyspace, deployment) in
+        model.keyspaces_with_deployments().filter(|(_, deployment)| deployment.in_cluster())
     {
         for name in keyspace.spec.atomic_with.iter().flat_map(|names| &names.value) {
             let Some(other) =

@@ -10,11 +10,7 @@ rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, nee
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(
-        model
-            .deployments
-            .iter()
-            .filter(|deployment| deployment.all_nodes_resolved)
-            .filter_map(check_deployment),
+        model.servers().filter(|deployment| deployment.all_nodes_resolved).filter_map(check_deployment),
     );
 }
 

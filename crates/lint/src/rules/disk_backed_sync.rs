@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Disk;
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -12,12 +12,12 @@ rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault,
 const SETTING: &str = "repl-diskless-sync";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+    for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
         let through_disk = |server: &EffectiveConfig<'_>| -> Option<Span> {
             server.bool_equals(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
         };
-        for (setting_span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), through_disk) {
+        for (setting_span, nodes) in group_by_span(deployment, through_disk) {
             let title = format!("full syncs of {} go through a slow disk", describe_nodes(&nodes));
             let mut diagnostic = Diagnostic::new(RULE, setting_span, title).suggest(
                 "send the data straight to the replicas",

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, pluralize};
 use cachewright_model::failover::{can_be_primary, can_be_promoted};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Monitor, Node, NodeGroup, SentinelSet, Shard, Topology};
+use cachewright_model::{Deployment, Model, Monitor, Node, Shard, Topology};
 
 use super::too_few_masters::MIN_PRIMARIES;
 use crate::failover::{
@@ -23,7 +23,7 @@ struct Outage {
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -152,8 +152,7 @@ fn shard_outage(
     }
 
     // Any of the candidates may be promoted, so the strictest setting counts.
-    let servers = NodeGroup::from_deployment(deployment);
-    let required_by = |node: &&Node| min_replicas_to_write(&servers.config_for(node));
+    let required_by = |node: &&Node| min_replicas_to_write(&deployment.config_for(node));
     let required = primaries.iter().filter_map(required_by).max()?;
     let replica_count = survivors.len() - 1;
     if required <= i128::try_from(replica_count).unwrap_or(i128::MAX) {
@@ -172,7 +171,7 @@ fn shard_outage(
 fn sentinel_quorum_lost(
     deployment: &Deployment,
     monitor: &Monitor,
-    sentinels: &SentinelSet,
+    sentinels: &Deployment,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
     // Sentinels are only needed if the failure can take down the primary.

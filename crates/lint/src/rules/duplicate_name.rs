@@ -12,7 +12,7 @@ rule!(builtin::DUPLICATE_NAME);
 /// Reports a `master-name` that is used twice in one sentinel set. Lowering reports duplicate deployment names.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
         let span = name_span(deployment, monitor);
         let Some(other) = seen.insert((&monitor.sentinel_set.value, &monitor.master_name), span) else {

@@ -26,7 +26,7 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         Some(declared) => declared.value.trim().parse().ok()?,
         None => DEFAULT_SWAPPINESS,
     };
-    let servers = machines.on_host(host).iter().filter(|server| server.group.deployment.is_some());
+    let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
     let mut names = deployment_names(servers);
     let unlocked =
         MemcachedServer::on_machine(model, host).filter(|server| server.option("lock-memory").is_none());

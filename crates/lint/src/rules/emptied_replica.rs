@@ -1,7 +1,7 @@
 //! Detects replicas of durable data that flush it before a full sync has succeeded.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
@@ -11,12 +11,12 @@ rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, 
 const SETTING: &str = "repl-diskless-load";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+    for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         let Some(purpose) = durable_purpose(deployment) else { continue };
         let violation_span = |server: &EffectiveConfig<'_>| -> Option<Span> {
             if server.has_flag(SETTING, "flush-before-load") { server.span(SETTING) } else { None }
         };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(deployment, violation_span) {
             let title =
                 format!("as a replica, {} drops its data before it has new data", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)

@@ -1,8 +1,8 @@
 //! Detects keyspaces that just miss the compact encoding.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::Model;
 use cachewright_model::sizing::savings;
-use cachewright_model::{Model, NodeGroup};
 use cachewright_servers::value::format_bytes;
 
 use crate::rule;
@@ -14,12 +14,12 @@ const MIN_SAVED_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
 const MIN_RATIO: f64 = 1.25;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let group = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         for saving in savings(model, deployment) {
             let (saved, ratio) = (saving.before - saving.after, saving.before / saving.after);
             let raises = saving.elements.iter().chain(&saving.length);
-            let settings = raises.map(|raise| Some((group.lookup_directive(raise.setting)?.1, raise.limit)));
+            let settings =
+                raises.map(|raise| Some((deployment.lookup_directive(raise.setting)?.1, raise.limit)));
             let Some(settings) = settings.collect::<Option<Vec<_>>>() else { continue };
             if saved < MIN_SAVED_BYTES || ratio < MIN_RATIO {
                 continue;

@@ -1,7 +1,7 @@
 //! Detects an append-only file that is never rewritten, and so fills the disk.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -12,8 +12,8 @@ const SETTING: &str = "auto-aof-rewrite-percentage";
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), disabled_rewrite_span) {
+    for deployment in model.servers() {
+        for (span, nodes) in group_by_span(deployment, disabled_rewrite_span) {
             let title = format!(
                 "the append-only file of {} grows forever: nothing rewrites it",
                 describe_nodes(&nodes)

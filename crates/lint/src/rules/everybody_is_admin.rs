@@ -9,7 +9,7 @@ use crate::rule;
 rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let is_enabled = |user: &&User| user.derived_from.is_none() && deployment.permissions(user).enabled;
         let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
         let Some(first) = users.first() else { continue };

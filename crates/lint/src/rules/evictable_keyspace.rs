@@ -1,7 +1,7 @@
 //! Detects keyspaces that hold the only copy of their data under an `allkeys-*` eviction policy.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, NodeGroup};
+use cachewright_model::Model;
 
 use crate::rule;
 
@@ -10,9 +10,7 @@ rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let must_survive = !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_cache();
-        if must_survive
-            && let Some(policy) = NodeGroup::from_deployment(deployment).find_eviction_policy("allkeys")
-        {
+        if must_survive && let Some(policy) = deployment.find_eviction_policy("allkeys") {
             let title = format!(
                 "`{}` has no `ttl` and no source, but `{}` can delete it",
                 keyspace.name.value, policy.value

@@ -2,22 +2,21 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Model, Node, NodeGroup};
+use cachewright_model::{Deployment, Model, Node};
 
 use crate::rule;
 
 rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
             continue;
         };
-        let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
-            let Some(policy) = evicting_policy(&servers, node, purpose.value) else { continue };
-            let span = servers.config_for(node).setting_or_node_span("maxmemory-policy");
+            let Some(policy) = evicting_policy(deployment, node, purpose.value) else { continue };
+            let span = deployment.config_for(node).setting_or_node_span("maxmemory-policy");
             if reported.contains(&span) {
                 continue;
             }
@@ -41,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The policy of a node that deletes keys that must stay. `unlimited-memory` reports nodes without a limit.
-fn evicting_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
+fn evicting_policy<'m>(servers: &'m Deployment, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
     let has_maxmemory = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
     servers.config_for(node).enum_value("maxmemory-policy").filter(|policy| {
         has_maxmemory

@@ -1,8 +1,8 @@
 //! Detects a pinned patch release with known serious vulnerabilities, or an image of a version that gets no fixes.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_model::Model;
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{Model, NodeGroup};
 use cachewright_servers::catalog::vulnerability::{Vulnerability, known_vulnerabilities};
 use cachewright_servers::catalog::{Release, Target};
 
@@ -11,7 +11,7 @@ use crate::rule;
 rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         let is_set =
             |name: &str| servers.nodes.iter().any(|node| servers.config_for(node).setting(name).is_some());
         diagnostics.extend(
@@ -19,7 +19,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .map(|diagnostic| diagnostic.owned_by(servers.owner())),
         );
     }
-    for deployment in &model.memcached {
+    for deployment in model.memcached() {
         let is_set = |name: &str| deployment.nodes.iter().any(|node| node.overrides.get(name).is_some());
         let diagnostic = check_version(model, &deployment.target, deployment.version_span, is_set);
         diagnostics.extend(diagnostic.map(|diagnostic| diagnostic.owned_by(&deployment.name)));

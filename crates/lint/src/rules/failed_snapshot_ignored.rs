@@ -1,7 +1,7 @@
 //! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
@@ -11,9 +11,9 @@ rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByD
 const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(deployment, violation_span) {
             let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")

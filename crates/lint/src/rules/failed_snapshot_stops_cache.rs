@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -12,13 +12,11 @@ rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled:
 const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
         };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), |server| {
-            violation_span(server, purpose.span)
-        }) {
+        for (span, nodes) in group_by_span(deployment, |server| violation_span(server, purpose.span)) {
             let by_default = nodes.iter().all(|server| server.span("save").is_none());
             let title = format!(
                 "a failed snapshot stops writes to {}, which is only a cache",

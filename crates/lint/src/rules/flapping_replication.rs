@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::failover::replication_groups;
-use cachewright_model::{Model, Node, NodeGroup};
+use cachewright_model::{Deployment, Model, Node};
 
 use crate::rule;
 
@@ -12,17 +12,16 @@ const PING_PERIOD: &str = "repl-ping-replica-period";
 const TIMEOUT: &str = "repl-timeout";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
-        let servers = NodeGroup::from_deployment(deployment);
-        if replicates && !servers.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"]) {
-            diagnostics.extend(check_servers(&servers));
+        if replicates && !deployment.has_invalid(&[PING_PERIOD, TIMEOUT, "config", "profiles"]) {
+            diagnostics.extend(check_servers(deployment));
         }
     }
 }
 
 /// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
-fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
     let numbers = |name| {
         let nodes = servers.nodes.iter();
         nodes.filter_map(move |node| Some((servers.config_for(node).number(name)?, node)))

@@ -1,7 +1,7 @@
 //! Detects a `vm.overcommit_memory` with which the kernel may reject the fork for a snapshot or a full sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{Deployment, HostId, Model};
+use cachewright_model::{HostId, Model};
 
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::rule;
@@ -24,8 +24,8 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         _ => return None,
     };
     let forking_servers = machines.on_host(host).iter().filter(|server| {
-        let replicates = server.group.deployment.is_some_and(Deployment::has_replicas);
-        server.group.deployment.is_some() && (replicates || server.persists() == Some(true))
+        let replicates = server.deployment.has_replicas();
+        server.deployment.is_server() && (replicates || server.persists() == Some(true))
     });
     let names = deployment_names(forking_servers);
     if names.is_empty() {

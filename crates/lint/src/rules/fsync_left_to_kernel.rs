@@ -1,7 +1,7 @@
 //! Detects stores and queues whose append-only file is not synced, either at all or during rewrites.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
@@ -9,9 +9,9 @@ use crate::rule;
 rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), disabled_fsync_span) {
+        for (span, nodes) in group_by_span(deployment, disabled_fsync_span) {
             let never_syncs = nodes.iter().all(|server| server.has_flag("appendfsync", "no"));
             let (name, when, default_value) = if never_syncs {
                 ("appendfsync", "", Literal::from("everysec"))

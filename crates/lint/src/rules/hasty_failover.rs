@@ -1,7 +1,7 @@
 //! Detects failure timeouts so short that a busy but healthy server triggers a failover.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
-use cachewright_model::{Model, Monitor, NodeGroup};
+use cachewright_model::{Model, Monitor};
 
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(timeout_ms), Some(monitor), span));
         }
     }
-    for servers in NodeGroup::all(model).filter(NodeGroup::in_cluster) {
+    for servers in model.clusters() {
         let timeout = |node| {
             Some((
                 servers.config_for(node).configured_integer(NODE_TIMEOUT)?,

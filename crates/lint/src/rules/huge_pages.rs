@@ -30,7 +30,7 @@ fn check_old_versions(
     host: HostId,
     declared: Span,
 ) -> Option<Diagnostic> {
-    let servers = machines.on_host(host).iter().filter(|server| server.group.deployment.is_some());
+    let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
     let names = deployment_names(servers.filter(|server| !server.supports(SETTING)));
     if names.is_empty() {
         return None;
@@ -51,20 +51,20 @@ fn check_disable_thp(
     declared: Span,
 ) -> Vec<Diagnostic> {
     let diagnostics = machines.on_host(host).iter().filter_map(|server| {
-        if !server.bool_equals(SETTING, false) || server.group.deployment.is_none() {
+        if !server.bool_equals(SETTING, false) || server.deployment.is_sentinel() {
             return None;
         }
         let span = server.span(SETTING)?;
         let title = format!(
             "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
-            server.group,
+            server.deployment,
             model.host(host).name.value
         );
         let diagnostic = Diagnostic::new(RULE, span, title)
             .related(declared, "always on")
             .suggest_at(server.value_span(SETTING), "use the default", SETTING, true)
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
-        Some(diagnostic.owned_by(server.group.owner()))
+        Some(diagnostic.owned_by(server.deployment.owner()))
     });
     diagnostics.collect()
 }

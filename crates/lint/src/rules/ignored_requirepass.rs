@@ -9,7 +9,7 @@ use crate::rule;
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
     }
 }

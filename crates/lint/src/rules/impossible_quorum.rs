@@ -1,7 +1,7 @@
 //! Detects a quorum below 1 or above the number of sentinels.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, Monitor, SentinelSet, Topology};
+use cachewright_model::{Deployment, Model, Monitor, Topology};
 
 use crate::failover::{majority, sentinel_count};
 use crate::rule;
@@ -9,11 +9,9 @@ use crate::rule;
 rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
-        let Some(sentinel_set) =
-            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)
-        else {
+        let Some(sentinel_set) = model.sentinel_set(&monitor.sentinel_set) else {
             continue;
         };
         let sentinels = sentinel_count(sentinel_set);
@@ -42,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Whether the quorum is at least 1, and no more than the number of sentinels in the sentinel set.
-pub(super) fn is_quorum_reachable(monitor: &Monitor, sentinel_set: &SentinelSet) -> bool {
+pub(super) fn is_quorum_reachable(monitor: &Monitor, sentinel_set: &Deployment) -> bool {
     usize::try_from(monitor.quorum.value)
         .is_ok_and(|quorum| (1..=sentinel_count(sentinel_set)).contains(&quorum))
 }

@@ -1,7 +1,7 @@
 //! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, pluralize};
-use cachewright_model::{Deployment, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
 use crate::rule;
@@ -10,8 +10,7 @@ rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, ne
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model
-        .deployments
-        .iter()
+        .servers()
         .filter(|deployment| deployment.all_nodes_resolved && requires_replicas_to_write(deployment))
     {
         diagnostics.append(check_deployment(deployment));
@@ -20,12 +19,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replica_count) in possible_primaries(deployment) {
-        let span = servers.config_for(node).setting_or_node_span(SETTING);
-        let required = min_replicas_to_write(&servers.config_for(node))
+        let span = deployment.config_for(node).setting_or_node_span(SETTING);
+        let required = min_replicas_to_write(&deployment.config_for(node))
             .and_then(|required| usize::try_from(required).ok());
         let Some(required) =
             required.filter(|required| *required > replica_count && !reported.contains(&span))

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::TlsSpec;
-use cachewright_model::{Deployment, Model, Monitor, NodeGroup, SentinelSet, Tls, Topology};
+use cachewright_model::{Deployment, Model, Monitor, Tls, Topology};
 use cachewright_servers::value::StartupError;
 
 use crate::nodes::tls_errors;
@@ -11,21 +11,20 @@ use crate::rule;
 rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
-        if let Some(diagnostic) = check_build(&servers) {
+    for servers in model.servers_and_sentinels() {
+        if let Some(diagnostic) = check_build(servers) {
             diagnostics.push(diagnostic);
             continue;
         }
-        diagnostics.append(check_certificates(model, &servers));
-        if let Some(deployment) = servers.deployment {
-            diagnostics.append(check_plaintext_links(deployment));
-            diagnostics.append(check_nodes_agree(&servers));
+        diagnostics.append(check_certificates(model, servers));
+        if servers.is_server() {
+            diagnostics.append(check_plaintext_links(servers));
+            diagnostics.append(check_nodes_agree(servers));
         }
     }
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
-        let sentinel_set =
-            model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value);
+        let sentinel_set = model.sentinel_set(&monitor.sentinel_set);
         if let Some(sentinel_set) = sentinel_set {
             diagnostics.extend(check_sentinels_agree(deployment, monitor, sentinel_set));
         }
@@ -33,12 +32,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Reports a `tls` table in the spec for servers that were built without TLS support.
-fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_build(servers: &Deployment) -> Option<Diagnostic> {
     if servers.target.build.tls {
         return None;
     }
-    let tls = servers.tls_spec?;
-    let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
+    let tls = servers.spec.tls.as_ref()?;
+    let build =
+        servers.spec.build.as_ref().and_then(|build| build.tls).map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
     Some(
         Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
@@ -54,7 +54,7 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 }
 
 /// Reports a missing certificate, key or CA, without which the server does not start.
-fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
+fn check_certificates(model: &Model, servers: &Deployment) -> Diagnostics {
     const ENABLING_SETTINGS: [&str; 3] = ["tls-port", "tls-replication", "tls-cluster"];
     const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
@@ -71,15 +71,15 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
         return diagnostics;
     }
     // A table without its certificate or key is already reported as `missing-key`.
-    if servers.tls_spec.is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
+    if servers.spec.tls.as_ref().is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
         return diagnostics;
     }
-    for (problem, node) in tls_errors(*servers) {
+    for (problem, node) in tls_errors(servers) {
         let enabling_setting =
             ENABLING_SETTINGS.iter().find(|name| servers.config_for(node).setting(name).is_some());
         let cause =
             enabling_setting.map_or(node.span, |name| servers.config_for(node).setting_or_node_span(name));
-        let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
+        let span = servers.spec.tls.as_ref().map_or(cause, |tls| certificate_span(tls.span, &tls.value));
         let diagnostic = match problem {
             StartupError::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
@@ -139,7 +139,7 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
 }
 
 /// Reports a deployment in which `tls-replication` or `tls-cluster` is on for some nodes and off for others.
-fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
+fn check_nodes_agree(servers: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
@@ -162,7 +162,7 @@ fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
 fn check_sentinels_agree(
     deployment: &Deployment,
     monitor: &Monitor,
-    sentinel_set: &SentinelSet,
+    sentinel_set: &Deployment,
 ) -> Option<Diagnostic> {
     let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
     let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&sentinel_set.tls));

@@ -1,7 +1,7 @@
 //! Detects cluster settings outside a cluster, and settings that a cluster ignores.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
-use cachewright_model::{Model, NodeGroup, Origin, Setting, SettingValue};
+use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue};
 use cachewright_servers::catalog::{DirectiveGroup, SettingOwner, directive};
 use cachewright_servers::value::Value;
 
@@ -10,20 +10,19 @@ use crate::rule;
 rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
-        if servers.has_invalid(&["cluster-enabled"]) {
+    for deployment in model.servers() {
+        if deployment.has_invalid(&["cluster-enabled"]) {
             continue;
         }
         let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
         for setting in deployment.shared_settings.list().chain(per_node) {
             let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
             // Specs based on a packaged redis.conf are full of lines that only repeat the default.
-            if servers.is_default(setting) {
+            if deployment.is_default(setting) {
                 continue;
             }
-            let Some(no_effect) = check_setting(&servers, setting) else { continue };
-            let title = format!("`{}` has no effect in {servers}: {}", setting.name, no_effect.reason);
+            let Some(no_effect) = check_setting(deployment, setting) else { continue };
+            let title = format!("`{}` has no effect in {deployment}: {}", setting.name, no_effect.reason);
             let diagnostic = Diagnostic::new(RULE, span, title);
             let diagnostic = no_effect.note.into_iter().fold(diagnostic, Diagnostic::note);
             let diagnostic = match no_effect.help {
@@ -35,7 +34,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                     Some(topology) => diagnostic.related(topology.span, "the topology is set here"),
                     None => diagnostic,
                 }
-                .owned_by(servers.owner()),
+                .owned_by(deployment.owner()),
             );
         }
     }
@@ -49,7 +48,7 @@ struct NoEffect {
     note: Option<&'static str>,
 }
 
-fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
+fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     let directive = setting.directive?;
     if !servers.in_cluster() {
         let is_cluster =
@@ -85,7 +84,7 @@ fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect>
     }
 }
 
-fn check_databases(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
+fn check_databases(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
     if number <= 1 || super::many_databases::reports_database_count(servers, "databases", number) {
         return None;

@@ -26,10 +26,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Every `lints` table, with the deployment or sentinel set that it belongs to (`None` for the top-level table).
 pub(crate) fn lint_tables(model: &Model) -> impl Iterator<Item = (Option<Owner<&str>>, &NameMap<Lint>)> {
-    let deployments = model.deployments.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
-    let memcached = model.memcached.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
-    let sentinels = model.sentinels.iter().map(|s| (Some(Owner::Sentinels(s.name.as_str())), &s.spec.lints));
-    std::iter::once((None, &model.lints)).chain(deployments).chain(memcached).chain(sentinels)
+    let own = model.deployments.iter().map(|deployment| (Some(deployment.owner()), &deployment.spec.lints));
+    std::iter::once((None, &model.lints)).chain(own)
 }
 
 fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {

@@ -9,7 +9,7 @@ use crate::rule;
 rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
+    for keyspace in model.memcached().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
         let (data_type, strategy, spec) = (keyspace.data_type, keyspace.strategy, &keyspace.spec);
         let mut unsupported = Vec::new();
         if data_type.value != DataType::String {

@@ -9,7 +9,7 @@ use crate::rule;
 rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let has_wildcard = |setting: &&Setting| match &setting.value {
             SettingValue::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
                 let address = address.strip_prefix(b"-").unwrap_or(address);

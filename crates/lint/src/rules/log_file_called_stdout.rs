@@ -1,7 +1,7 @@
 //! Detects `logfile stdout`, which creates a file of that name instead of logging to standard output.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -12,7 +12,7 @@ rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDe
 const SETTING: &str = "logfile";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         for (span, nodes) in group_by_span(servers, stream_logfile_span) {
             let title =
                 format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));

@@ -1,7 +1,7 @@
 //! Detects a default user that may not replay the transactions in the AOF.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, User};
+use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
 
 use crate::access::has_invalid_auth_settings;
@@ -21,14 +21,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             || versions.last >= AFFECTED_REDIS.start && versions.first < AFFECTED_REDIS.end;
         is_affected && deployment.managed.is_none() && !has_invalid_auth_settings(deployment)
     };
-    let deployments = model.deployments.iter().filter(is_checked);
+    let deployments = model.servers().filter(is_checked);
     diagnostics.extend(deployments.filter_map(|deployment| check_deployment(model, deployment)));
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let aof = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
-        .find(|server| server.bool_equals("appendonly", true))?
-        .span("appendonly")?;
+    let aof =
+        deployment.configs().find(|server| server.bool_equals("appendonly", true))?.span("appendonly")?;
     let default = deployment.user("default").filter(|user| user.rules_valid)?;
     let replay = &deployment.permissions(default).root;
     let writes_more = |user: &&User| {

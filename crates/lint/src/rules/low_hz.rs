@@ -1,7 +1,7 @@
 //! Detects an `hz` so low that one cycle of deleting expired keys blocks clients noticeably.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -14,8 +14,8 @@ const EFFORT: &str = "active-expire-effort";
 const MAX_CYCLE_MS: i128 = 50;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+    for deployment in model.servers() {
+        for (span, nodes) in group_by_span(deployment, violation_span) {
             let Some(first) = nodes.first() else { continue };
             let (Some(hz), Some(cycle_ms)) = (first.number(SETTING), expire_cycle_ms(first)) else {
                 continue;

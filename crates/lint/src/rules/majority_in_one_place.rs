@@ -4,7 +4,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::failover::{can_be_primary, can_be_promoted};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, SentinelSet, Shard, Topology};
+use cachewright_model::{Deployment, Model, Shard, Topology};
 
 use crate::access::{Reachability, address_reachability};
 use crate::failover::{
@@ -25,7 +25,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             nodes.len() > 1 && nodes.iter().all(|node| model.is_host_known(node))
         }
     };
-    for deployment in model.deployments.iter().filter(is_placed) {
+    for deployment in model.servers().filter(is_placed) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -67,7 +67,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
 
 fn check_sentinels(
     deployment: &Deployment,
-    set: &SentinelSet,
+    set: &Deployment,
     domain: &FailureDomain<'_>,
     kind: Survives,
     tolerance: FaultTolerance,

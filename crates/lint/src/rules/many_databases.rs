@@ -2,7 +2,7 @@
 //! time.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::{Value, runtime_value};
 
@@ -23,7 +23,7 @@ struct DatabaseLimit {
     note: &'static str,
 }
 
-fn limits(servers: &NodeGroup<'_>) -> [DatabaseLimit; 2] {
+fn limits(servers: &Deployment) -> [DatabaseLimit; 2] {
     // Valkey 9 creates a database when it is first used.
     let allocates_lazily =
         servers.target.engine == Engine::Valkey && servers.target.versions.first >= Version::new(9, 0, 0);
@@ -49,15 +49,15 @@ fn limits(servers: &NodeGroup<'_>) -> [DatabaseLimit; 2] {
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
-        for limit in limits(&servers) {
-            diagnostics.append(check_database_count(&servers, &limit));
+    for servers in model.servers_and_sentinels() {
+        for limit in limits(servers) {
+            diagnostics.append(check_database_count(servers, &limit));
         }
     }
 }
 
 /// Whether this rule reports the directive `name` when it is set to `number`. Lets other rules avoid a duplicate.
-pub(super) fn reports_database_count(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
+pub(super) fn reports_database_count(servers: &Deployment, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
     let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
@@ -66,13 +66,13 @@ pub(super) fn reports_database_count(servers: &NodeGroup<'_>, name: &str, number
 }
 
 /// Reports one finding per spec line that sets the count.
-fn check_database_count(servers: &NodeGroup<'_>, limit: &DatabaseLimit) -> Diagnostics {
+fn check_database_count(servers: &Deployment, limit: &DatabaseLimit) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let violation_span = |server: &EffectiveConfig<'_>| {
         let number = server.configured_integer(limit.name)?;
         reports_database_count(servers, limit.name, number).then(|| server.setting_or_node_span(limit.name))
     };
-    for (span, nodes) in group_by_span(*servers, violation_span) {
+    for (span, nodes) in group_by_span(servers, violation_span) {
         let Some(number) = nodes.first().and_then(|server| server.configured_integer(limit.name)) else {
             continue;
         };

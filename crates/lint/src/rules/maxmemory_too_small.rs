@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::sizing::footprint::shards;
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::matching_nodes;
@@ -20,15 +20,14 @@ const CLUSTER_BASELINE_BYTES: u64 = 1400 << 10;
 const MAX_UNITLESS_LIMIT: u64 = 1024;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         // If the limit is enough even with a backlog, the shards do not matter.
-        if matching_nodes(servers, |server| shortfall(server, true).is_some()).is_empty() {
+        if matching_nodes(deployment, |server| shortfall(server, true).is_some()).is_empty() {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
-            for server in shard.iter().map(|node| servers.config_for(node)) {
+            for server in shard.iter().map(|node| deployment.config_for(node)) {
                 let span = server.setting_or_node_span("maxmemory");
                 if reported.contains(&span) {
                     continue;
@@ -52,7 +51,7 @@ struct MemoryShortfall {
 
 fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
     let limit = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    let baseline = if server.group.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
+    let baseline = if server.deployment.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
     let backlog = if has_replicas { server.bytes("repl-backlog-size").unwrap_or(0) } else { 0 };
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }

@@ -1,19 +1,19 @@
 //! Detects a `min-replicas-to-write` that `min-replicas-max-lag = 0` disables.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, NodeGroup};
+use cachewright_model::{Deployment, Model};
 
 use crate::rule;
 
 rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        diagnostics.extend(check_deployment(&NodeGroup::from_deployment(deployment)));
+    for deployment in model.servers() {
+        diagnostics.extend(check_deployment(deployment));
     }
 }
 
-fn check_deployment(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_deployment(servers: &Deployment) -> Option<Diagnostic> {
     const MIN_REPLICAS: &str = "min-replicas-to-write";
     const MAX_LAG: &str = "min-replicas-max-lag";
     let requires_replicas =

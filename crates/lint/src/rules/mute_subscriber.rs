@@ -13,7 +13,7 @@ rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: 
 const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         if deployment.allows_all_channels_by_default() {
             continue;
         }

@@ -1,18 +1,18 @@
 //! Detects a `volatile-*` eviction policy in a deployment where no keyspace has a TTL.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, NodeGroup};
+use cachewright_model::Model;
 
 use crate::rule;
 
 rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let keyspaces = || model.keyspaces_in(&deployment.name);
         if let Some(first) = keyspaces().next()
             && keyspaces().all(|keyspace| keyspace.spec.ttl.is_none())
-            && let Some(policy) = NodeGroup::from_deployment(deployment).find_eviction_policy("volatile")
+            && let Some(policy) = deployment.find_eviction_policy("volatile")
         {
             let title = format!(
                 "`{}` of `{}` finds nothing to evict: no keyspace has a `ttl`",

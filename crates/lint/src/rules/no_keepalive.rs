@@ -21,9 +21,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     .check_where(model, diagnostics, |server| {
         // The kernel closes the connections of local clients.
-        let local_only =
-            node_reachability(model, server.group.shared_settings, server.node) == Some(Reachability::Host);
-        server.number("timeout") == Some(0) && !local_only && !server.group.has_invalid(&["bind"])
+        let local_only = node_reachability(model, &server.deployment.shared_settings, server.node)
+            == Some(Reachability::Host);
+        server.number("timeout") == Some(0) && !local_only && !server.deployment.has_invalid(&["bind"])
     });
 }
 

@@ -9,7 +9,7 @@ use crate::rule;
 rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let writes_all_keys = |user: &&User| {
             let permissions = deployment.permissions(user);
             let writes = permissions.allows("set", None)

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
-use cachewright_model::{Deployment, Model, Node, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Node, Topology};
 
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
@@ -10,17 +10,16 @@ use crate::rule;
 rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
         // Deployments that declare `survives` are left to the rule `does-not-survive`.
         let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if !deployment.all_nodes_resolved || declares_survives || servers.has_invalid(&inputs) {
+        if !deployment.all_nodes_resolved || declares_survives || deployment.has_invalid(&inputs) {
             continue;
         }
         let diagnostic = match &deployment.topology {
-            Topology::Sentinel { .. } => check_sentinel(deployment, &servers),
-            Topology::Cluster { .. } => check_cluster(deployment, &servers),
+            Topology::Sentinel { .. } => check_sentinel(deployment),
+            Topology::Cluster { .. } => check_cluster(deployment),
             Topology::Standalone | Topology::Replicated { .. } => None,
         };
         diagnostics.extend(if model.has_spec {
@@ -41,7 +40,7 @@ fn unpromotable_groups(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
     groups.filter(|(_, replicas)| !replicas.is_empty() && none_promotable(replicas)).collect()
 }
 
-fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
         let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
@@ -61,14 +60,14 @@ fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Di
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
     Some(
-        Diagnostic::new(RULE, servers.config_for(first).setting_or_node_span("replica-priority"), title)
+        Diagnostic::new(RULE, deployment.config_for(first).setting_or_node_span("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
             .owned_by(name),
     )
 }
 
-fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let unpromotable = unpromotable_groups(deployment);
     let first = unpromotable.first()?.1.first()?;
@@ -86,7 +85,7 @@ fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Dia
     Some(
         Diagnostic::new(
             RULE,
-            servers.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
+            deployment.config_for(first).setting_or_node_span("cluster-replica-no-failover"),
             title,
         )
         .help("remove it from a replica of each shard")

@@ -1,7 +1,7 @@
 //! Detects a slow log that is disabled, keeps no entries, or records every command.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -14,8 +14,8 @@ const THRESHOLD: &str = "slowlog-log-slower-than";
 const LENGTH: &str = "slowlog-max-len";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+    for deployment in model.servers() {
+        for (span, nodes) in group_by_span(deployment, violation_span) {
             diagnostics
                 .extend(diagnostic(span, &nodes).map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }

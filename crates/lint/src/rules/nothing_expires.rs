@@ -1,7 +1,7 @@
 //! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::catalog::Modules;
 
 use crate::access::{default_user, has_invalid_auth_settings, has_unmanaged_users};
@@ -26,12 +26,12 @@ const TTL_COMMANDS: [&str; 10] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
         if may_set_ttl(deployment) {
             continue;
         }
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), volatile_policy_span) {
+        for (span, nodes) in group_by_span(deployment, volatile_policy_span) {
             let Some(policy) = nodes.first().and_then(|server| server.enum_value(POLICY)) else {
                 continue;
             };

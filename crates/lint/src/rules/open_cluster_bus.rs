@@ -1,7 +1,7 @@
 //! Detects cluster nodes that refuse to start because their bus port is in protected mode and has no TLS.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, Node, NodeGroup};
+use cachewright_model::{Model, Node};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -11,19 +11,18 @@ rule!("open-cluster-bus", group: Topology, level: Error, enabled: Always, needs:
 const SETTING: &str = "cluster-bus-port-protected-mode";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         let refuses = |node: &&Node| {
-            servers.config_for(node).bool_equals("cluster-enabled", true)
-                && servers.config_for(node).bool_equals("tls-cluster", false)
-                && servers.config_for(node).value(SETTING) == Some(&Value::Bool(true))
+            deployment.config_for(node).bool_equals("cluster-enabled", true)
+                && deployment.config_for(node).bool_equals("tls-cluster", false)
+                && deployment.config_for(node).value(SETTING) == Some(&Value::Bool(true))
         };
         let Some(node) = deployment.nodes.iter().find(refuses) else { continue };
-        let span = servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span());
+        let span = deployment.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
         let table = if model.has_spec { " to `config`" } else { "" };
-        let diagnostic = Diagnostic::new(RULE, span.unwrap_or(servers.version_span), title)
+        let diagnostic = Diagnostic::new(RULE, span.unwrap_or(deployment.version_span), title)
             .help(if model.has_spec {
                 "declare a `tls` table: nodes then use TLS among themselves"
             } else {

@@ -10,7 +10,7 @@ rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: S
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
-    for sentinel_set in &model.sentinels {
+    for sentinel_set in model.sentinel_sets() {
         if sentinel_set.tls.is_some()
             || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid_settings.contains(*name))
         {

@@ -18,7 +18,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -114,7 +114,7 @@ fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
 /// What lets other hosts into a container that needs no login: a span, a label for it, and how to close it.
 pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static str, &'static str)> {
     let admits_anyone = match server.program {
-        Program::Redis(config) => check_deployment(server.model, config.group.deployment?).is_some(),
+        Program::Redis(config) => check_deployment(server.model, config.deployment).is_some(),
         Program::Sentinel(config) => {
             server.listeners()?.plain.is_some()
                 && (server.is_unset("protected-mode") || config.bool_equals("protected-mode", false))

@@ -54,7 +54,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if !model.has_spec {
         return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
     }
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         diagnostics
             .extend(logins_of_peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
     }
@@ -118,8 +118,7 @@ fn login_of_replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
 
 fn login_of_sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
     let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-    let sentinel_set =
-        model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)?;
+    let sentinel_set = model.sentinel_set(&monitor.sentinel_set)?;
     if sentinel_set.invalid_settings.iter().any(|name| name.starts_with("auth")) {
         return None;
     }

@@ -13,7 +13,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if !model.has_spec {
         return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
     }
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.append(check_deployment(model, deployment));
     }
 }

@@ -8,7 +8,7 @@ use crate::rule;
 rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(port) = deployment.spec.tls.as_ref().and_then(|tls| tls.port) else { continue };
         if deployment.tls.is_none_or(|tls| !tls.has_plain_port) {
             continue;

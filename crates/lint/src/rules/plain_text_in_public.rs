@@ -1,7 +1,7 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::{Deployment, Memcached, Model, SettingValue};
+use cachewright_model::{Deployment, Model, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::access::{
@@ -13,10 +13,10 @@ use crate::rule;
 rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         diagnostics.extend(check_redis(model, deployment));
     }
-    for deployment in &model.memcached {
+    for deployment in model.memcached() {
         diagnostics.extend(check_memcached(model, deployment));
     }
 }
@@ -49,7 +49,7 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     )
 }
 
-fn check_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
+fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     const ACCESS_OPTIONS: [&str; 6] =
         ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
     if ACCESS_OPTIONS.iter().any(|name| deployment.invalid_settings.contains(*name)) {

@@ -1,7 +1,7 @@
 //! Detects client connection pools that together can exceed `maxclients`.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::Model;
 
 use crate::rule;
 
@@ -10,7 +10,7 @@ rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefa
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     /// Headroom for replicas, sentinels, monitoring and administrators.
     const RESERVED_CONNECTIONS: i128 = 10;
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let users = deployment.spec.users.iter();
         let pooled = users.filter(|(_, user)| {
             user.keyspace_names().next().is_some() || user.pool_size.or(user.processes).is_some()
@@ -28,9 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let needed: i128 =
             pools.iter().map(|(_, processes, size)| i128::from(processes.saturating_mul(*size))).sum();
         let non_pool_connections = RESERVED_CONNECTIONS + i128::from(deployment.cluster_bus_connections());
-        let lowest = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
-            .filter_map(|node| node.number("maxclients"))
-            .min();
+        let lowest = deployment.configs().filter_map(|node| node.number("maxclients")).min();
         if let Some(limit) = lowest.filter(|limit| needed + non_pool_connections > *limit) {
             let title = format!(
                 "pools can open {needed} connections to `{}`, and `maxclients` is {limit}",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
-use cachewright_model::{HostId, Memcached, Model, Node, NodeGroup};
+use cachewright_model::{Deployment, HostId, Model, Node};
 
 use crate::rule;
 
@@ -45,12 +45,12 @@ enum PortUse {
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut claims: Vec<PortClaim<'_>> = Vec::new();
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         for node in servers.nodes {
-            claims.extend(server_claims(model, &servers, node));
+            claims.extend(server_claims(model, servers, node));
         }
     }
-    for memcached in &model.memcached {
+    for memcached in model.memcached() {
         for node in &memcached.nodes {
             claims.extend(memcached_claims(model, memcached, node));
         }
@@ -71,7 +71,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) -> Vec<PortClaim<'m>> {
+fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
     if servers.has_invalid(&["port", "tls-port", "tls-cluster", "cluster-port"]) {
         return Vec::new();
     }
@@ -85,7 +85,7 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
         host: node.host,
         purpose,
     };
-    let clients = if servers.deployment.is_some() { PortUse::Clients } else { PortUse::Sentinel };
+    let clients = if servers.is_server() { PortUse::Clients } else { PortUse::Sentinel };
     let port = servers.config_for(node).configured_integer("port").unwrap_or(i128::from(node.port));
     let tls_port = servers.config_for(node).configured_integer("tls-port").unwrap_or(0);
     let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
@@ -106,7 +106,7 @@ fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) 
     claims
 }
 
-fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) -> Vec<PortClaim<'m>> {
+fn memcached_claims<'m>(model: &'m Model, memcached: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
     if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
         return Vec::new();
     }

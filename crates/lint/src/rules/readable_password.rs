@@ -14,7 +14,7 @@ rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, 
 const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
         for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {

@@ -2,7 +2,7 @@
 //! directory.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup, SettingValue};
+use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
@@ -20,7 +20,7 @@ const LOG: &str = "logfile";
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         let mut names = vec![INCLUDE, "loadmodule"];
         if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {
             names.push(LOG);

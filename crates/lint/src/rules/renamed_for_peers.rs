@@ -3,9 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::raw::RawValue;
-use cachewright_model::{
-    Deployment, EffectiveConfig, Model, Monitor, NodeGroup, Setting, SettingValue, Topology,
-};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Monitor, Setting, SettingValue, Topology};
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -35,7 +33,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let has_peers = |deployment: &&Deployment| {
         deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
     };
-    for deployment in model.deployments.iter().filter(has_peers) {
+    for deployment in model.servers().filter(has_peers) {
         let renames = |server: &EffectiveConfig<'_>| {
             let hidden = hidden_commands(deployment, &renamed(server));
             if hidden.affects_any_peer() { server.span(SETTING) } else { None }
@@ -43,7 +41,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if deployment.invalid_settings.contains(SETTING) {
             continue;
         }
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), renames) {
+        for (span, nodes) in group_by_span(deployment, renames) {
             diagnostics.extend(diagnostic(deployment, span, &nodes));
         }
     }

@@ -4,7 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_model::sizing::footprint::{
     SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, shards, uses_dual_channel_sync, written_during_save,
 };
-use cachewright_model::{Deployment, Model, Node, NodeGroup, OUTPUT_LIMITS};
+use cachewright_model::{Deployment, Model, Node, OUTPUT_LIMITS};
 use cachewright_servers::value::{BufferLimit, format_size_rounded};
 
 use crate::rule;
@@ -15,20 +15,19 @@ rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefa
 const LIMIT_STEP: u64 = 64 << 20;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let shards = shards(deployment);
         if shards.iter().all(|shard| shard.len() < 2) {
             continue;
         }
-        let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let span = servers.config_for(node).setting_or_node_span(OUTPUT_LIMITS);
+            let span = deployment.config_for(node).setting_or_node_span(OUTPUT_LIMITS);
             if reported.contains(&span) {
                 continue;
             }
-            let diagnostic = check_limit_holds_backlog(deployment, &servers, node)
-                .or_else(|| check_limit_holds_sync_writes(deployment, &servers, node));
+            let diagnostic = check_limit_holds_backlog(deployment, node)
+                .or_else(|| check_limit_holds_sync_writes(deployment, node));
             if let Some(diagnostic) = diagnostic {
                 reported.push(span);
                 diagnostics.push(diagnostic);
@@ -38,13 +37,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Reports a hard limit for replica output buffers that is below `repl-backlog-size`. This only matters before 7.0.
-fn check_limit_holds_backlog<'m>(
-    deployment: &'m Deployment,
-    servers: &NodeGroup<'m>,
-    node: &'m Node,
-) -> Option<Diagnostic> {
-    let limit = servers.config_for(node).output_limits()?.replica?;
-    let backlog = servers.config_for(node).bytes("repl-backlog-size")?;
+fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
+    let limit = deployment.config_for(node).output_limits()?.replica?;
+    let backlog = deployment.config_for(node).bytes("repl-backlog-size")?;
     if deployment.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
         return None;
     }
@@ -55,8 +50,8 @@ fn check_limit_holds_backlog<'m>(
         format_size_rounded(limit.hard)
     );
     let (limit_span, backlog_span) = (
-        servers.config_for(node).setting_or_node_span(OUTPUT_LIMITS),
-        servers.config_for(node).setting_or_node_span("repl-backlog-size"),
+        deployment.config_for(node).setting_or_node_span(OUTPUT_LIMITS),
+        deployment.config_for(node).setting_or_node_span("repl-backlog-size"),
     );
     let mut diagnostic = Diagnostic::new(RULE, limit_span, title);
     if limit_span != backlog_span {
@@ -71,18 +66,14 @@ fn check_limit_holds_backlog<'m>(
 }
 
 /// Reports a replica output buffer limit that cannot hold the writes that arrive during a full sync.
-fn check_limit_holds_sync_writes<'m>(
-    deployment: &'m Deployment,
-    servers: &NodeGroup<'m>,
-    node: &'m Node,
-) -> Option<Diagnostic> {
+fn check_limit_holds_sync_writes<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
     let Spanned { value: rate, span: rate_span } = deployment.write_rate_per_primary()?;
-    let dataset_bytes = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    if uses_dual_channel_sync(servers, node) {
+    let dataset_bytes = deployment.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    if uses_dual_channel_sync(deployment, node) {
         return None;
     }
-    let limit = servers.config_for(node).output_limits()?.replica?;
-    let backlog = servers.config_for(node).bytes("repl-backlog-size")?;
+    let limit = deployment.config_for(node).output_limits()?.replica?;
+    let backlog = deployment.config_for(node).bytes("repl-backlog-size")?;
     let has_shared_buffers = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if has_shared_buffers && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
     let written = written_during_save(rate, dataset_bytes);
@@ -93,13 +84,13 @@ fn check_limit_holds_sync_writes<'m>(
         format_size_rounded(written)
     );
     let limit_span =
-        servers.config_for(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
+        deployment.config_for(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
     let mut diagnostic = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
     if limit_span.is_some() {
         diagnostic = diagnostic.related(rate_span, "the write rate is set here");
     }
     if let Some(span) =
-        servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span())
+        deployment.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span())
     {
         diagnostic = diagnostic.related(span, "the data to send");
     }

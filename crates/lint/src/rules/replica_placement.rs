@@ -11,7 +11,7 @@ rule!(builtin::REPLICA_PLACEMENT);
 
 /// Skips clusters: `cachewright_model::placement` reports those.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid_settings.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });

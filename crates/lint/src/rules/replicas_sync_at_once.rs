@@ -2,7 +2,7 @@
 //! data.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, pluralize};
-use cachewright_model::{Deployment, Model, Monitor, NodeGroup};
+use cachewright_model::{Deployment, Model, Monitor};
 
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
@@ -17,17 +17,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     const SERVE_STALE: &str = "replica-serve-stale-data";
-    let servers = NodeGroup::from_deployment(deployment);
     let (syncs, span) = numeric_sentinel_setting(deployment, monitor, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);
     let refuse_stale_reads =
-        servers.nodes.iter().all(|node| servers.config_for(node).boolean(SERVE_STALE) == Some(false));
+        deployment.nodes.iter().all(|node| deployment.config_for(node).boolean(SERVE_STALE) == Some(false));
     if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.all_nodes_resolved {
         return None;
     }
-    let node = servers.nodes.first()?;
+    let node = deployment.nodes.first()?;
     let name = &deployment.name.value;
     let title = format!(
         "after a failover of `{name}`, no replica serves queries: the remaining {remaining} sync at once"
@@ -35,7 +34,7 @@ fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagno
     Some(
         Diagnostic::new(RULE, span, title)
             .related(
-                servers.config_for(node).setting_or_node_span(SERVE_STALE),
+                deployment.config_for(node).setting_or_node_span(SERVE_STALE),
                 "they refuse queries until they have caught up",
             )
             .help(Help::new(

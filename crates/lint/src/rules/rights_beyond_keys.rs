@@ -29,7 +29,7 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));

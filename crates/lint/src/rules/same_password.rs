@@ -10,7 +10,7 @@ use crate::rule;
 rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for (index, user) in deployment.users.iter().enumerate() {
             diagnostics.extend(check_duplicate(deployment, user));
             diagnostics.extend(check_shared(deployment, user, &deployment.users[..index]));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Setting};
 use cachewright_servers::catalog::{DirectiveGroup, ValueKind};
 use cachewright_servers::value::Value;
 
@@ -28,14 +28,11 @@ struct DependentSetting<'m> {
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut by_span: BTreeMap<Span, DependentSetting<'_>> = BTreeMap::new();
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
-        if servers.has_invalid(&PREREQUISITES) {
+    for deployment in model.servers() {
+        if deployment.has_invalid(&PREREQUISITES) {
             continue;
         }
-        for (span, new) in
-            EffectiveConfig::for_group(servers).flat_map(|server| dependent_settings(deployment, &server))
-        {
+        for (span, new) in deployment.configs().flat_map(|server| dependent_settings(deployment, &server)) {
             // Nodes and deployments can share a line, which is needed as long as one of them uses it.
             let is_used = new.unmet.is_none();
             let dependent = by_span.entry(span).or_insert(new);
@@ -193,7 +190,7 @@ fn prerequisite(
 
 /// Whether the version uses the directive.
 fn is_effective_in_version(server: &EffectiveConfig<'_>, setting: &Setting) -> bool {
-    let version = server.group.target.versions.last;
+    let version = server.deployment.target.versions.last;
     let facts = setting.directive.and_then(|directive| directive.at(version));
     facts.is_some_and(|facts| facts.kind != ValueKind::Ignored)
 }

@@ -11,7 +11,7 @@ use crate::rule;
 rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.extend(check_deployment(deployment));
     }
 }

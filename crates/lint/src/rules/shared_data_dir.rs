@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Span, quoted_list};
-use cachewright_model::{Model, Node, NodeGroup, SettingValue};
+use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
@@ -33,13 +33,13 @@ struct DataDirClaim<'m> {
     machine: &'m str,
     address: &'m str,
     dir: Cow<'m, str>,
-    servers: NodeGroup<'m>,
+    servers: &'m Deployment,
     node: &'m Node,
 }
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut all_servers: Vec<DataDirClaim<'_>> = Vec::new();
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         if !servers.has_invalid(&FILE_DIRECTIVES) {
             all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_claim(model, servers, node)));
         }
@@ -71,22 +71,19 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn data_dir_claim<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirClaim<'m>> {
-    let dir = normalize_path(text(&servers, node, "dir")?);
+fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Option<DataDirClaim<'m>> {
+    let dir = normalize_path(text(servers, node, "dir")?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
     // A relative path depends on where the server starts, and `/data` is each container's own volume.
     let is_certain = model.has_spec
-        || (model.is_host_known(node)
-            && servers.deployment.is_some()
-            && dir.starts_with('/')
-            && dir != "/data");
+        || (model.is_host_known(node) && servers.is_server() && dir.starts_with('/') && dir != "/data");
     is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
 }
 
 /// The files that a server writes, as paths relative to its directory.
 fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     let DataDirClaim { servers, node, dir, .. } = server;
-    if servers.deployment.is_none() {
+    if servers.is_sentinel() {
         return vec![SENTINEL_FILE.to_owned()];
     }
     let name =
@@ -110,7 +107,7 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     files
 }
 
-fn text<'m>(servers: &NodeGroup<'m>, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
+fn text<'m>(servers: &'m Deployment, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
     match &servers.config_for(node).setting(name)?.value {
         SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
         _ => None,
@@ -152,7 +149,7 @@ fn common_files(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> Vec<String> {
 /// Whether one is a sentinel and the other a data server. They write different files, but start.sh refuses to start
 /// either in a directory that contains the other's files.
 fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
-    a.servers.deployment.is_none() != b.servers.deployment.is_none()
+    a.servers.is_sentinel() != b.servers.is_sentinel()
 }
 
 fn dir_span(server: &DataDirClaim<'_>) -> Span {
@@ -211,10 +208,7 @@ fn diagnostic(
         diagnostic = diagnostic.note(format!("the same happens on {}", quoted_list(&hosts)));
     }
     diagnostic.help(if same_group {
-        let table = match other_group.deployment {
-            Some(_) => other_group.target.engine.to_string(),
-            None => "sentinels".to_owned(),
-        };
+        let table = other_group.section();
         format!(
             "write a `data-dir` for each under `[{table}.{}.nodes.{}]`, or leave it out",
             other_group.name.value, other.node.id

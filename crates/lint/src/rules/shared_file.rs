@@ -4,7 +4,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup, SettingValue};
+use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::value::Value;
 
 use super::shared_data_dir::normalize_path;
@@ -47,7 +47,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let mut reported = BTreeSet::new();
         let uses =
             |server: &EffectiveConfig<'_>| model.is_host_known(server.node) && path(server, file).is_some();
-        for server in NodeGroup::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
+        for server in model.servers_and_sentinels().flat_map(|servers| matching_nodes(servers, uses)) {
             let Some(path) = path(&server, file) else { continue };
             match first_users.entry((filesystem_id(model, server.node.host), path)) {
                 Entry::Vacant(free) => {
@@ -79,11 +79,11 @@ fn diagnostic(
 ) -> Diagnostic {
     let ExclusiveFile { directive, noun, effect } = file;
     let label = |server: &EffectiveConfig<'_>| {
-        if model.has_spec { server.group.to_string() } else { format!("`{}`", server.node.id) }
+        if model.has_spec { server.deployment.to_string() } else { format!("`{}`", server.node.id) }
     };
     let (first_group, other_group) = (label(first), label(other));
     let host = &model.host(other.node.host).name.value;
-    let same_group = model.has_spec && first.group.owner() == other.group.owner();
+    let same_group = model.has_spec && first.deployment.owner() == other.deployment.owner();
     let subject = if same_group {
         format!("several nodes of {first_group}")
     } else {
@@ -93,7 +93,7 @@ fn diagnostic(
     let mut diagnostic =
         Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
             .note(effect)
-            .owned_by(other.group.owner());
+            .owned_by(other.deployment.owner());
     if span != related {
         diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
     }

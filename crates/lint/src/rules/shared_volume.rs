@@ -19,7 +19,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let other = mount.shared_with?;
     // A subdirectory or another file name probably differs between the servers.
-    let has_default = |name| config.setting(name).is_none_or(|setting| config.group.is_default(setting));
+    let has_default = |name| config.setting(name).is_none_or(|setting| config.deployment.is_default(setting));
     let has_default_names = ["dbfilename", "appendfilename", "appenddirname"].into_iter().all(has_default);
     if server.data_dir()? != mount.path || !has_default_names || !config.persists()? {
         return None;

@@ -40,7 +40,7 @@ fn listen_backlogs(
         let length = server.number(REDIS_BACKLOG)?;
         Some(ListenBacklog {
             length,
-            subject: server.group.to_string(),
+            subject: server.deployment.to_string(),
             option: REDIS_BACKLOG,
             span: server.span(REDIS_BACKLOG),
         })

@@ -2,7 +2,7 @@
 //! sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::value::format_size;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -16,7 +16,7 @@ const TIMEOUT: &str = "repl-timeout";
 const MEGABYTE: i128 = 1 << 20;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+    for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         diagnostics.extend(check_size(deployment));
         diagnostics.extend(check_ttl(deployment));
     }
@@ -51,10 +51,7 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
         }
         Some(diagnostic.owned_by(&deployment.name))
     };
-    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
-        .into_iter()
-        .filter_map(diagnostic)
-        .collect()
+    group_by_span(deployment, violation_span).into_iter().filter_map(diagnostic).collect()
 }
 
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
@@ -82,10 +79,7 @@ fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
                 .owned_by(&deployment.name),
         )
     };
-    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
-        .into_iter()
-        .filter_map(diagnostic)
-        .collect()
+    group_by_span(deployment, violation_span).into_iter().filter_map(diagnostic).collect()
 }
 
 /// Describes how many seconds of writes a backlog holds.

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::spec::Disk;
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -10,9 +10,9 @@ use crate::rule;
 rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), fsync_always_span) {
+        for (span, nodes) in group_by_span(deployment, fsync_always_span) {
             let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(disk.span, "its disk is slow")

@@ -1,7 +1,7 @@
 //! Detects a store or queue that relies on infrequent RDB snapshots alone, so that a crash loses many writes.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 use cachewright_servers::value::SavePoint;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
@@ -17,7 +17,7 @@ const RESTART_DELAY_MS: i128 = 5000;
 const DEFAULT_DOWN_AFTER_MS: i128 = 30_000;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         diagnostics.extend(check_deployment(deployment));
     }
 }
@@ -29,7 +29,7 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         let span = server.span("save").or_else(|| server.span("appendonly"));
         saves_too_rarely.then(|| span.unwrap_or(purpose.span))
     };
-    let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
+    let violations = group_by_span(deployment, violation_span);
     violations
         .into_iter()
         .filter_map(|(span, nodes)| diagnostic(deployment, purpose.span, span, &nodes))

@@ -1,7 +1,7 @@
 //! Detects a `maxclients` that replicas, sentinels and cluster bus links use up on their own.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::rule;
@@ -14,7 +14,7 @@ const SETTING: &str = "maxclients";
 const CONNECTIONS_PER_SENTINEL: usize = 2;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
         diagnostics.extend(check_deployment(model, deployment));
     }
 }
@@ -36,7 +36,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
             .note("further connections are refused: \"ERR max number of clients reached\"")
             .owned_by(&deployment.name)
     };
-    group_by_span(NodeGroup::from_deployment(deployment), too_few).into_iter().map(diagnostic).collect()
+    group_by_span(deployment, too_few).into_iter().map(diagnostic).collect()
 }
 
 /// The number of connections from other servers, and a description of those servers.

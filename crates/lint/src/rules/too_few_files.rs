@@ -1,7 +1,7 @@
 //! Detects kernel limits on open files below what a host's servers need for their connections.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Service};
+use cachewright_model::{EffectiveConfig, HostId, Model, Service};
 
 use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
@@ -43,11 +43,11 @@ fn descriptor_demands(
     host: HostId,
 ) -> impl Iterator<Item = DescriptorDemand> {
     let redis = |server: &EffectiveConfig<'_>| {
-        let links = server.group.deployment.map_or(0, Deployment::cluster_bus_connections);
+        let links = server.deployment.cluster_bus_connections();
         let number = server.number(REDIS_MAXCLIENTS)? + i128::from(Service::RESERVED_FDS + links);
         Some(DescriptorDemand {
             descriptor_count: number,
-            subject: server.group.to_string(),
+            subject: server.deployment.to_string(),
             option: REDIS_MAXCLIENTS,
             span: server.span(REDIS_MAXCLIENTS),
         })

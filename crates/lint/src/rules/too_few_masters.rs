@@ -11,7 +11,7 @@ rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: 
 pub(super) const MIN_PRIMARIES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Topology::Cluster { shards } = &deployment.topology else { continue };
         if shards.len() >= MIN_PRIMARIES {
             continue;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
-use cachewright_model::{HostId, Model, Node, NodeGroup};
+use cachewright_model::{Deployment, HostId, Model, Node};
 
 use crate::rule;
 
@@ -89,15 +89,14 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
             machines.insert(model.machine_address(HostId(index)), new);
         }
     }
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
-        let servers = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
         for node in &deployment.nodes {
             let (Some(machine), Some(number)) =
-                (machines.get_mut(model.machine_address(node.host)), effective_io_threads(&servers, node))
+                (machines.get_mut(model.machine_address(node.host)), effective_io_threads(deployment, node))
             else {
                 continue;
             };
-            let span = servers.config_for(node).setting_or_node_span("io-threads");
+            let span = deployment.config_for(node).setting_or_node_span("io-threads");
             machine.servers.push(ServerThreads {
                 deployment: &deployment.name.value,
                 io_threads: number,
@@ -109,7 +108,7 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
 }
 
 /// The I/O threads of a server, if it has more than the main one.
-fn effective_io_threads<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<i128> {
+fn effective_io_threads<'m>(servers: &'m Deployment, node: &'m Node) -> Option<i128> {
     let number = servers.config_for(node).configured_integer("io-threads")?;
     let facts = servers.config_for(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
     let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));

@@ -1,7 +1,7 @@
 //! Detects a cluster that redirects clients by host name while some nodes announce none.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{Model, Node, NodeGroup, SettingValue};
+use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -15,18 +15,18 @@ const ANNOUNCE_HOSTNAME: &str = "cluster-announce-hostname";
 const MAX_LISTED_NODES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model).filter(NodeGroup::in_cluster) {
+    for servers in model.clusters() {
         if !servers.has_invalid(&[ENDPOINT_TYPE, ANNOUNCE_HOSTNAME, "config", "profiles"]) {
-            diagnostics.extend(check_cluster(&servers));
+            diagnostics.extend(check_cluster(servers));
         }
     }
 }
 
-fn value<'s>(servers: &'s NodeGroup<'_>, node: &'s Node, name: &str) -> Option<&'s SettingValue> {
+fn value<'s>(servers: &'s Deployment, node: &'s Node, name: &str) -> Option<&'s SettingValue> {
     node.overrides.get(name).or_else(|| servers.shared_settings.get(name)).map(|setting| &setting.value)
 }
 
-fn check_cluster(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+fn check_cluster(servers: &Deployment) -> Option<Diagnostic> {
     let prefers_hostname = |node: &&Node| {
         value(servers, node, ENDPOINT_TYPE) == Some(&SettingValue::Value(Value::Enum("hostname")))
     };

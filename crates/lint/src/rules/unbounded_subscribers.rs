@@ -1,7 +1,7 @@
 //! Detects unlimited Pub/Sub output buffers, with which one slow subscriber can exhaust the server's memory.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup, OUTPUT_LIMITS};
+use cachewright_model::{EffectiveConfig, Model, OUTPUT_LIMITS};
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
@@ -13,10 +13,8 @@ rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault
 const TOTAL_LIMIT: &str = "maxmemory-clients";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (span, nodes) in
-            group_by_span(NodeGroup::from_deployment(deployment), unlimited_pubsub_buffer_span)
-        {
+    for deployment in model.servers() {
+        for (span, nodes) in group_by_span(deployment, unlimited_pubsub_buffer_span) {
             let title = format!(
                 "a subscriber that stops reading can use up all memory of {}",
                 describe_nodes(&nodes)

@@ -2,7 +2,7 @@
 //! accepting writes that the failover discards.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup, Topology};
+use cachewright_model::{EffectiveConfig, Model, Topology};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
@@ -12,7 +12,7 @@ rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, ne
 const SETTING: &str = "min-replicas-to-write";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
+    for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
         let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
         if !fails_over {
             continue;
@@ -21,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let violation_span = |server: &EffectiveConfig<'_>| {
             (server.number(SETTING) == Some(0)).then(|| server.span(SETTING).unwrap_or(purpose.span))
         };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(deployment, violation_span) {
             let title = format!(
                 "if {} is cut off from its replicas, it accepts writes that a failover loses",
                 describe_nodes(&nodes)

@@ -19,9 +19,6 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         note: None,
     }
     .check_where(model, diagnostics, |server| {
-        server
-            .group
-            .deployment
-            .is_some_and(|deployment| deployment.has_replicas() || server.persists() == Some(true))
+        server.deployment.is_server() && (server.deployment.has_replicas() || server.persists() == Some(true))
     });
 }

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::users::RequiredPermissions;
-use cachewright_model::{Application, Model, NodeGroup};
+use cachewright_model::{Application, Model};
 use cachewright_servers::catalog::Version;
 
 use crate::rule;
@@ -14,8 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if !user.rules_valid {
             continue;
         }
-        let (permissions, in_cluster) =
-            (deployment.permissions(user), NodeGroup::from_deployment(deployment).in_cluster());
+        let (permissions, in_cluster) = (deployment.permissions(user), deployment.in_cluster());
         for grant in grants {
             let required = RequiredPermissions::new(grant, &deployment.target, in_cluster);
             let can_access = |key: &str| {

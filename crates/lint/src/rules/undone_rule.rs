@@ -14,7 +14,7 @@ use crate::rule;
 rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid) {
             diagnostics.append(check_order(model, deployment, user));
             diagnostics.extend(check_nopass(deployment, user));

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use cachewright_model::failover::can_be_primary;
 use cachewright_model::sizing::footprint::shards;
-use cachewright_model::{Deployment, Model, Node, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::rule;
@@ -11,19 +11,18 @@ use crate::rule;
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let servers = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
-        if servers.has_invalid(&promotion_settings) {
+        if deployment.has_invalid(&promotion_settings) {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
-            for (primary, replica) in smaller_replicas(deployment, &servers, &shard) {
-                let span = servers.config_for(replica).setting_or_node_span("maxmemory");
+            for (primary, replica) in smaller_replicas(deployment, &shard) {
+                let span = deployment.config_for(replica).setting_or_node_span("maxmemory");
                 if !reported.contains(&span) {
                     reported.push(span);
-                    diagnostics.push(diagnostic(deployment, &servers, primary, replica));
+                    diagnostics.push(diagnostic(deployment, primary, replica));
                 }
             }
         }
@@ -31,13 +30,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.
-fn smaller_replicas<'m>(
-    deployment: &'m Deployment,
-    servers: &NodeGroup<'m>,
-    shard: &[&'m Node],
-) -> Vec<(&'m Node, &'m Node)> {
+fn smaller_replicas<'m>(deployment: &'m Deployment, shard: &[&'m Node]) -> Vec<(&'m Node, &'m Node)> {
     let limit = |node: &'m Node| {
-        servers.config_for(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
+        deployment.config_for(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
     };
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
     let Some(primary_limit) = limit(primary) else { return Vec::new() };
@@ -46,12 +41,7 @@ fn smaller_replicas<'m>(
     replicas.iter().filter(is_smaller).filter(is_promotable).map(|node| (primary, *node)).collect()
 }
 
-fn diagnostic<'m>(
-    deployment: &Deployment,
-    servers: &NodeGroup<'m>,
-    primary: &'m Node,
-    replica: &'m Node,
-) -> Diagnostic {
+fn diagnostic<'m>(deployment: &'m Deployment, primary: &'m Node, replica: &'m Node) -> Diagnostic {
     let name = &deployment.name.value;
     let limit = |node: &'m Node| match servers.config_for(node).bytes("maxmemory") {
         Some(0) | None => "no limit".to_owned(),
@@ -68,9 +58,9 @@ fn diagnostic<'m>(
         _ => Suggestion::set("replica-priority", 0),
     };
     let mut diagnostic =
-        Diagnostic::new(RULE, servers.config_for(replica).setting_or_node_span("maxmemory"), title);
+        Diagnostic::new(RULE, deployment.config_for(replica).setting_or_node_span("maxmemory"), title);
     let primary_span =
-        servers.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
+        deployment.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
     if let Some(primary_span) = primary_span {
         diagnostic = diagnostic.related(primary_span, format!("the limit of `{}`", primary.id));
     }

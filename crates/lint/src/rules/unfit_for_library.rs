@@ -1,27 +1,26 @@
 //! Detects settings under which a user's library loses jobs or fails.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::{EffectiveConfig, Library, LibraryData, Model, NodeGroup};
+use cachewright_model::{Deployment, Library, LibraryData, Model};
 
 use crate::rule;
 
 rule!("unfit-for-library", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let group = NodeGroup::from_deployment(deployment);
+    for deployment in model.servers() {
         let has_jobs = deployment.libraries().any(|library| library.data == LibraryData::Jobs);
         for library in deployment.libraries() {
             let mut found = Vec::new();
-            found.extend(eviction(library, group, has_jobs));
-            found.extend(persistence(library, group));
-            found.extend(timeout(library, group));
+            found.extend(eviction(library, deployment, has_jobs));
+            found.extend(persistence(library, deployment));
+            found.extend(timeout(library, deployment));
             diagnostics.extend(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }
     }
 }
 
-fn eviction(library: Spanned<&Library>, group: NodeGroup<'_>, has_jobs: bool) -> Option<Diagnostic> {
+fn eviction(library: Spanned<&Library>, group: &Deployment, has_jobs: bool) -> Option<Diagnostic> {
     let report = |title: String, policy: Spanned<&str>| {
         Diagnostic::new(RULE, policy.span, title).related(library.span, "the library")
     };
@@ -49,9 +48,9 @@ fn eviction(library: Spanned<&Library>, group: NodeGroup<'_>, has_jobs: bool) ->
     }
 }
 
-fn persistence(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {
-    let is_lost = library.data == LibraryData::Jobs
-        && EffectiveConfig::for_group(group).all(|server| server.persists() == Some(false));
+fn persistence(library: Spanned<&Library>, group: &Deployment) -> Option<Diagnostic> {
+    let is_lost =
+        library.data == LibraryData::Jobs && group.configs().all(|server| server.persists() == Some(false));
     if !is_lost || group.nodes.is_empty() {
         return None;
     }
@@ -65,8 +64,8 @@ fn persistence(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagn
     )
 }
 
-fn timeout(library: Spanned<&Library>, group: NodeGroup<'_>) -> Option<Diagnostic> {
-    EffectiveConfig::for_group(group).find_map(|server| {
+fn timeout(library: Spanned<&Library>, group: &Deployment) -> Option<Diagnostic> {
+    group.configs().find_map(|server| {
         let seconds =
             server.number("timeout").filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
         let title = format!(

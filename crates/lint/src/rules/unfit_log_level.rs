@@ -1,7 +1,7 @@
 //! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
@@ -11,7 +11,7 @@ rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, 
 const SETTING: &str = "loglevel";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         for (span, nodes) in group_by_span(servers, violation_span) {
             let silent = nodes.first().is_some_and(|server| server.has_flag(SETTING, "nothing"));
             let (problem, note) = if silent {

@@ -11,11 +11,8 @@ rule!("unfit-mcp-user", group: Security, level: Error, enabled: Always, needs: S
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let Some(name) = model.mcp.as_ref().and_then(|mcp| mcp.user.as_ref()) else { return };
-    let users: Vec<_> = model
-        .deployments
-        .iter()
-        .filter_map(|deployment| Some((deployment, deployment.user(name)?)))
-        .collect();
+    let users: Vec<_> =
+        model.servers().filter_map(|deployment| Some((deployment, deployment.user(name)?))).collect();
     let diagnostic = |reason: &str| {
         Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {reason}", name.value)).help(
             "declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`",

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use cachewright_model::runtime::Platform;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Origin};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Origin};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::matching_nodes;
@@ -16,10 +16,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.is_some() {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
     }
-    for deployment in &model.deployments {
-        let unlimited = matching_nodes(NodeGroup::from_deployment(deployment), |server| {
-            lacks_required_limit(deployment, server)
-        });
+    for deployment in model.servers() {
+        let unlimited = matching_nodes(deployment, |server| lacks_required_limit(deployment, server));
         diagnostics.extend(diagnostic(deployment, &unlimited));
     }
 }
@@ -94,7 +92,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
         if policy.is_none() || !server.is_unset("maxmemory") {
             return None;
         }
-        return diagnostic(config.group.deployment?, &[config]);
+        return diagnostic(config.deployment, &[config]);
     };
     let title = format!(
         "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",

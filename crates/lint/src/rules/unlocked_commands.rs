@@ -1,7 +1,7 @@
 //! Detects `DEBUG`, `MODULE LOAD` or protected settings enabled for remote clients.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup, SettingValue};
+use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::access::{Reachability, node_reachability, refuses_other_hosts};
@@ -31,16 +31,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if HostedServer::new(model).is_some_and(is_covered) {
         return;
     }
-    for servers in NodeGroup::all(model).filter(|servers| !servers.has_invalid(&["bind", "protected-mode"])) {
+    for servers in
+        model.servers_and_sentinels().filter(|servers| !servers.has_invalid(&["bind", "protected-mode"]))
+    {
         for (name, commands, note) in SWITCHES {
             let unlocked = |server: &EffectiveConfig<'_>| {
                 let yes = SettingValue::Value(Value::Enum("yes"));
                 server.setting(name).filter(|setting| setting.value == yes)?;
-                let reachable_from = node_reachability(model, servers.shared_settings, server.node)?;
-                let refused = server
-                    .group
-                    .deployment
-                    .is_some_and(|deployment| refuses_other_hosts(deployment, server.node));
+                let reachable_from = node_reachability(model, &servers.shared_settings, server.node)?;
+                let refused = servers.is_server() && refuses_other_hosts(servers, server.node);
                 (reachable_from > Reachability::Host && !refused).then(|| server.setting_or_node_span(name))
             };
             for (span, nodes) in group_by_span(servers, unlocked) {

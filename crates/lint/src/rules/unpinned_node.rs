@@ -8,7 +8,7 @@ use crate::rule;
 rule!("unpinned-node", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let pins = &deployment.spec.pins;
         let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
         if !in_cluster || !deployment.all_nodes_resolved {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{HostId, Model, Node, NodeGroup, Origin, SettingValue, Topology};
+use cachewright_model::{Deployment, HostId, Model, Node, Origin, SettingValue, Topology};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
@@ -27,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         );
     }
     let mut reported = BTreeSet::new();
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         let explicit = |node: &&Node| {
             let setting = servers.config_for(node).setting("bind");
             setting.is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
@@ -38,35 +38,33 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if explicit.peek().is_none() && local.is_none() {
             continue;
         }
-        let peers = peer_host_ids(model, &servers);
-        diagnostics.extend(explicit.find_map(|node| check_bind(model, &servers, node, &peers)));
+        let peers = peer_host_ids(model, servers);
+        diagnostics.extend(explicit.find_map(|node| check_bind(model, servers, node, &peers)));
         let remote = peers.iter().find(|peer| !model.host(**peer).is_loopback());
         if let (Some(local), Some(remote)) = (local, remote)
             && reported.insert(local)
         {
-            diagnostics.push(loopback_host_diagnostic(model, &servers, local, *remote));
+            diagnostics.push(loopback_host_diagnostic(model, servers, local, *remote));
         }
     }
 }
 
 /// The hosts of all peers that the servers and their sentinels connect to.
-fn peer_host_ids(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
+fn peer_host_ids(model: &Model, servers: &Deployment) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
     for (deployment, _, sentinel_set) in monitored_deployments(model) {
-        if servers.deployment.is_some_and(|current| current.name.value == deployment.name.value) {
+        if servers.is_server() && servers.name.value == deployment.name.value {
             hosts.extend(sentinel_set.nodes.iter().map(|node| node.host));
         }
-        if servers.deployment.is_none() && sentinel_set.name.value == servers.name.value {
+        if servers.is_sentinel() && sentinel_set.name.value == servers.name.value {
             hosts.extend(deployment.nodes.iter().map(|node| node.host));
         }
     }
     // Standalone servers do not connect to each other.
-    let standalone =
-        servers.deployment.is_some_and(|current| matches!(current.topology, Topology::Standalone));
-    if standalone { Vec::new() } else { hosts }
+    if servers.is_server() && servers.is_standalone() { Vec::new() } else { hosts }
 }
 
-fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
+fn check_bind(model: &Model, servers: &Deployment, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
     let setting = node.overrides.get("bind").or_else(|| servers.shared_settings.get("bind"))?;
     let SettingValue::Value(Value::Addresses(addresses)) = &setting.value else { return None };
     let (machine, host) = (model.machine_address(node.host), model.host(node.host));
@@ -74,8 +72,7 @@ fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[Host
     let first = addresses.first().filter(|first| is_loopback(first))?;
     let loopback_only = addresses.iter().all(|address| is_loopback(address));
     // Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
-    let connects_from_first =
-        servers.deployment.is_none() && servers.target.versions.first < BIND_SOURCE_ADDR_SINCE;
+    let connects_from_first = servers.is_sentinel() && servers.target.versions.first < BIND_SOURCE_ADDR_SINCE;
     if host.is_loopback() || !(loopback_only || connects_from_first) {
         return None;
     }
@@ -105,7 +102,7 @@ fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[Host
 /// Builds the diagnostic for a host that has a loopback address although other hosts need to reach it.
 fn loopback_host_diagnostic(
     model: &Model,
-    servers: &NodeGroup<'_>,
+    servers: &Deployment,
     local: HostId,
     remote: HostId,
 ) -> Diagnostic {

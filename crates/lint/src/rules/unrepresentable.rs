@@ -10,7 +10,7 @@ rule!(builtin::UNREPRESENTABLE);
 
 /// Only checks master names. Lowering uses the same rule for values that redis.conf and ACL files cannot hold.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
         let Err(error) = survives_rewrite(monitor.master_name.as_bytes()) else { continue };
         let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::rule;
@@ -13,7 +13,7 @@ use crate::rule;
 rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
             diagnostics.extend(check_deployment(deployment));
@@ -22,10 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
-    let any_with_persistence = |wanted| {
-        EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
-            .any(|server| server.persists() == Some(wanted))
-    };
+    let any_with_persistence = |wanted| deployment.configs().any(|server| server.persists() == Some(wanted));
     if !(any_with_persistence(true) && any_with_persistence(false)) {
         return Vec::new();
     }
@@ -46,7 +43,7 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         let setting_span = server.span("save").or_else(|| server.span("appendonly"));
         offenders.contains(&server.node.id).then(|| setting_span.unwrap_or(server.node.span))
     };
-    let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
+    let violations = group_by_span(deployment, violation_span);
     let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));

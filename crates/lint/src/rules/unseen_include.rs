@@ -1,7 +1,7 @@
 //! Detects `include`, whose settings cachewright cannot check.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, NodeGroup};
+use cachewright_model::{EffectiveConfig, Model};
 
 use super::relative_path::first_relative_path;
 use crate::nodes::{describe_nodes, group_by_span};
@@ -12,7 +12,7 @@ rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, n
 const SETTING: &str = "include";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
+    for servers in model.servers_and_sentinels() {
         // `relative-path` reports relative ones.
         let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
             if first_relative_path(server, SETTING).is_some() { None } else { server.span(SETTING) }

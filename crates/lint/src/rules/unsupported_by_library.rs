@@ -1,14 +1,14 @@
 //! Detects a version or a topology that a user's library cannot work with.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, NodeGroup};
+use cachewright_model::Model;
 
 use crate::rule;
 
 rule!("unsupported-by-library", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         for library in deployment.libraries() {
             let name = format!("{} {}", library.title, library.tested);
             let report =
@@ -21,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                         .help(format!("set `version` to {minor} or later")),
                 );
             }
-            if library.cluster.is_none() && NodeGroup::from_deployment(deployment).in_cluster() {
+            if library.cluster.is_none() && deployment.in_cluster() {
                 diagnostics
                     .push(report(format!("{name} does not support a cluster")).help(
                         "give it a deployment of its own, with `topology = \"sentinel\"` for failover",

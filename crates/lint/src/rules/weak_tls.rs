@@ -1,7 +1,7 @@
 //! Detects deprecated TLS versions and broken ciphers.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Model, Node, NodeGroup, SettingValue};
+use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::rule;
@@ -9,10 +9,10 @@ use crate::rule;
 rule!("weak-tls", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in NodeGroup::all(model) {
-        diagnostics.append(check_servers(&servers));
+    for servers in model.servers_and_sentinels() {
+        diagnostics.append(check_servers(servers));
     }
-    for deployment in &model.memcached {
+    for deployment in model.memcached() {
         let mut reported: Vec<Span> = Vec::new();
         for option in deployment.nodes.iter().filter_map(|node| node.overrides.get("ssl_min_version")) {
             let version = match option.first_arg().map(str::trim) {
@@ -37,7 +37,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
+fn check_servers(servers: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<(&str, Span)> = Vec::new();
     for node in servers.nodes {
@@ -71,8 +71,8 @@ fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
 }
 
 /// The text of a setting, if the servers use TLS.
-fn tls_setting_text(servers: &NodeGroup<'_>, node: &Node, name: &str) -> Option<String> {
-    if servers.tls_spec.is_none() && servers.config_for(node).number("tls-port")? == 0 {
+fn tls_setting_text(servers: &Deployment, node: &Node, name: &str) -> Option<String> {
+    if servers.spec.tls.is_none() && servers.config_for(node).number("tls-port")? == 0 {
         return None;
     }
     match &servers.config_for(node).setting(name)?.value {

@@ -1,14 +1,14 @@
 //! Detects `replica-read-only no`: writes to a replica are lost at its next full sync.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use crate::rule;
 
 rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
         if replicates && deployment.nodes.len() > 1 {
@@ -20,12 +20,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports each spec line once. The primary's setting counts too, because it may become a replica.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const SETTING: &str = "replica-read-only";
-    let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let span = servers.config_for(node).setting_or_node_span(SETTING);
-        if servers.config_for(node).boolean(SETTING) != Some(false) || reported.contains(&span) {
+        let span = deployment.config_for(node).setting_or_node_span(SETTING);
+        if deployment.config_for(node).boolean(SETTING) != Some(false) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
@@ -37,7 +36,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         };
         let title = format!("{problem}: `{SETTING}` is off");
         let diagnostic = Diagnostic::new(RULE, span, title)
-            .suggest_at(servers.config_for(node).value_span(SETTING), "use the default", SETTING, true)
+            .suggest_at(deployment.config_for(node).value_span(SETTING), "use the default", SETTING, true)
             .note("the writes stay on that replica until its next full sync discards them")
             .owned_by(name);
         diagnostics.push(diagnostic);

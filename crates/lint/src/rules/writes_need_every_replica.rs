@@ -1,7 +1,7 @@
 //! Detects a `min-replicas-to-write` equal to the number of replicas, so that losing one stops all writes.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, NodeGroup, Topology};
+use cachewright_model::{Deployment, Model, Topology};
 
 use super::impossible_writes::describe_replicas;
 use crate::failover::{
@@ -12,7 +12,7 @@ use crate::rule;
 rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         // Deployments that declare `survives` are left to the rule `does-not-survive`.
         let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if deployment.all_nodes_resolved && !declares_survives && requires_replicas_to_write(deployment) {
@@ -24,12 +24,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const SETTING: &str = "min-replicas-to-write";
-    let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replicas) in possible_primaries(deployment) {
-        let span = servers.config_for(node).setting_or_node_span(SETTING);
-        let required = min_replicas_to_write(&servers.config_for(node))
+        let span = deployment.config_for(node).setting_or_node_span(SETTING);
+        let required = min_replicas_to_write(&deployment.config_for(node))
             .and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
             continue;

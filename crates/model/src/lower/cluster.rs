@@ -9,13 +9,13 @@ use super::nodes::{BareNode, report_no_hosts};
 use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
 use crate::placement;
 use crate::placement::{Placement, PlacementHost, PlacementProblem, PlacementRequest};
-use crate::spec::{RedisSpec, Replicas, Survives, TopologyKind};
+use crate::spec::{DeploymentSpec, Replicas, Survives, TopologyKind};
 use crate::topology::{NodeId, Shard, ShardId, Topology};
 
 pub(super) fn place(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
     topology: Spanned<TopologyKind>,
 ) -> Option<NodeLayout> {
     let hosts = require_key(lowering, spec.hosts.as_ref(), "hosts", name, topology);
@@ -66,7 +66,7 @@ pub(super) fn place(
     ))
 }
 
-fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String>) -> Option<u16> {
+fn replicas(lowering: &mut Lowering<'_>, spec: &DeploymentSpec, name: &Spanned<String>) -> Option<u16> {
     match &spec.replicas {
         None if lowering.has_raw_key(name, "replicas") => None,
         None => Some(0),

@@ -86,7 +86,7 @@ pub(super) fn lower(
     let Some(node) = deployment.nodes.first() else { return };
     let mut translation = Translation {
         deployment,
-        config: EffectiveConfig::for_server(deployment, node),
+        config: EffectiveConfig::new(deployment, node),
         family: lowering.facts.family(service, &version.family),
         version,
         fixed: Vec::new(),
@@ -237,7 +237,7 @@ impl Translation<'_> {
     /// The server's default if the service accepts it, and otherwise its own.
     fn default(&mut self, parameter: &Parameter, directive: Option<&Directive>) -> Option<String> {
         let own = parameter.default.clone()?;
-        if parameter.needs_cluster() && !self.config.group.in_cluster() {
+        if parameter.needs_cluster() && !self.config.deployment.in_cluster() {
             return Some(own);
         }
         let server =

@@ -36,10 +36,10 @@ use self::references::{ReferenceKind, References};
 pub(super) use self::resolve::{last_known_version, unverified_name};
 use super::keyspace::Keyspace;
 use super::peers::Peers;
-use super::topology::{Host, HostId, Model, SentinelSet};
+use super::topology::{Host, HostId, Model, sentinels_dir};
 use crate::spec;
 use crate::spec::raw::{RawTable, RawValue};
-use crate::spec::{Layers, Platform, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
+use crate::spec::{DeploymentSpec, Layers, Platform, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// Decodes merged layers, applies `change` to the result, and lowers it. `None` if there is no spec to lower.
 ///
@@ -94,7 +94,8 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     lowering.keyspaces = keyspaces::keyspaces(&mut lowering);
     let mut deployments = redis::deployments(&mut lowering);
     let sentinels = sentinels::lower_sentinel_sets(&mut lowering, &mut deployments);
-    let memcached = memcached::deployments(&mut lowering);
+    deployments.extend(sentinels);
+    deployments.extend(memcached::deployments(&mut lowering));
     let templates = artifacts::custom_templates(&mut lowering, layers);
     lowering.report_undefined_and_unused_names();
     if lowering.facts.incomplete {
@@ -112,8 +113,6 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         namespace: platform::namespace(spec),
         hosts: lowering.hosts,
         deployments,
-        sentinels,
-        memcached,
         keyspaces: lowering.keyspaces,
         templates,
         monitoring: integrations.and_then(|all| all.monitoring).is_some_and(|on| on.value),
@@ -173,7 +172,7 @@ impl Lowering<'_> {
     /// Whether a deployment's table has a key, even if it is invalid or misspelled. It is then not reported as
     /// missing.
     fn has_raw_key(&self, deployment: &Spanned<String>, key: &str) -> bool {
-        let keys = || RedisSpec::RECORD.fields.iter().map(|field| field.key);
+        let keys = || DeploymentSpec::RECORD.fields.iter().map(|field| field.key);
         let is_misspelling = |written: &String| {
             !keys().any(|key| key == written) && closest_match(written, keys()) == Some(key)
         };
@@ -182,17 +181,17 @@ impl Lowering<'_> {
     }
 
     /// Whether a deployment has a `survives` that could not be read.
-    fn survives_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
+    fn survives_unreadable(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> bool {
         spec.survives.is_none() && (self.has_parse_errors || self.has_raw_key(deployment, "survives"))
     }
 
     /// Whether a deployment has `replicas` that could not be read.
-    fn replicas_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
+    fn replicas_unreadable(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> bool {
         spec.replicas.is_none() && (self.has_parse_errors || self.has_raw_key(deployment, "replicas"))
     }
 
     /// The keys of a deployment that could not be read. Rules skip what depends on them, as for invalid settings.
-    fn unreadable_keys(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> Vec<String> {
+    fn unreadable_keys(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> Vec<String> {
         let mut keys = Vec::new();
         if self.survives_unreadable(deployment, spec) {
             keys.push("survives".to_owned());
@@ -205,7 +204,7 @@ impl Lowering<'_> {
     }
 
     /// The first key that affects authentication and could not be read.
-    fn unreadable_auth_key(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> Option<String> {
+    fn unreadable_auth_key(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> Option<String> {
         let undecoded = spec.users.entries().any(|entry| match &entry.value {
             Some(user) => self.user_unreadable(deployment, &entry.name, &user.value),
             None => true,
@@ -296,7 +295,7 @@ impl Lowering<'_> {
             }
         }
         for set in spec.sentinels.entries() {
-            let dir = SentinelSet::dir_name(&set.name);
+            let dir = set.dir_name();
             for name in names.iter().filter(|name| name.value == dir) {
                 let title = format!("`{dir}` is the folder of the sentinels `{}`", set.name.value);
                 self.diagnostics.push(

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 use crate::spec::{
-    DataDir, HostSpec, NameMap, PinRole, PinSpec, Platform, Port, RedisSpec, Replicas, Spec, TlsSpec,
+    DataDir, DeploymentSpec, HostSpec, NameMap, PinRole, PinSpec, Platform, Port, Replicas, Spec, TlsSpec,
     TopologyKind,
 };
-use crate::topology::{Host, NO_ADDRESS_SUFFIX, SentinelSet};
+use crate::topology::{Host, NO_ADDRESS_SUFFIX, sentinels_dir};
 
 /// Kubernetes spreads the pods of a StatefulSet over this many zones.
 pub const ZONES: usize = 3;
@@ -76,7 +76,7 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
     }
     for (name, record) in spec.sentinels.named_mut() {
         if let Some(group) = group(name.value.as_str(), name.span, &mut record.platform) {
-            let group = Group { name: &SentinelSet::dir_name(name), ..group };
+            let group = Group { name: &sentinels_dir(name), ..group };
             record.hosts = Some(expander.list(group, record.count, record.hosts.take(), DEFAULT_SENTINELS));
             (record.service, record.install_dir, record.data_dir) = (None, None, Some(volume(group)));
         }
@@ -89,7 +89,7 @@ fn volume(group: Group<'_>) -> Spanned<DataDir> {
 }
 
 impl Expander<'_> {
-    fn servers(&mut self, group: Group<'_>, record: &mut RedisSpec) {
+    fn servers(&mut self, group: Group<'_>, record: &mut DeploymentSpec) {
         (record.service, record.install_dir, record.data_dir) = (None, None, Some(volume(group)));
         record.pins = NameMap::default();
         let (hosts, primary) = (record.hosts.take(), record.initial_primary.take());
@@ -123,7 +123,7 @@ impl Expander<'_> {
     }
 
     /// Each node is pinned, so that its name and its shard agree.
-    fn cluster(&mut self, group: Group<'_>, record: &mut RedisSpec, shard_size: usize) {
+    fn cluster(&mut self, group: Group<'_>, record: &mut DeploymentSpec, shard_size: usize) {
         let span = record.shards.map_or(group.span, |shards| shards.span);
         let shards = record
             .shards
@@ -155,7 +155,7 @@ impl Expander<'_> {
     }
 
     /// The service replicates and has its own certificates. Clients reach it at one address, that of the first node.
-    fn managed(&mut self, group: Group<'_>, record: &mut RedisSpec, first_host: usize) {
+    fn managed(&mut self, group: Group<'_>, record: &mut DeploymentSpec, first_host: usize) {
         let managed = record.managed.as_ref();
         let has_tls = managed.and_then(|managed| managed.tls).unwrap_or(Spanned::new(true, group.span));
         record.tls = has_tls.value.then(|| Spanned::new(TlsSpec::default(), has_tls.span));

@@ -15,8 +15,8 @@ use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, managed};
 use crate::settings::{SettingValue, Settings};
-use crate::spec::{CredentialsSpec, ObserverSpec, Platform, RedisSpec, Replicas, TopologyKind};
-use crate::topology::{Deployment, Login, Monitor, Node, Tls, Topology};
+use crate::spec::{CredentialsSpec, DeploymentSpec, ObserverSpec, Platform, Replicas, TopologyKind};
+use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 use crate::users::{UserInputs, users};
 
 pub(super) const DEFAULT_PORT: u16 = 6379;
@@ -38,7 +38,7 @@ fn deployment(
     lowering: &mut Lowering<'_>,
     engine: Engine,
     name: &Spanned<String>,
-    record: &Spanned<RedisSpec>,
+    record: &Spanned<DeploymentSpec>,
 ) -> Option<Deployment> {
     let spec = &record.value;
     // Look up names even if the version or a host is unknown, so that they count as used.
@@ -123,10 +123,7 @@ fn deployment(
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
     let mut deployment = Deployment {
-        name: name.clone(),
         service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
-        target,
-        version_span: version.span,
         topology: layout.topology,
         shared_settings: Arc::new(shared.settings),
         nodes,
@@ -138,7 +135,7 @@ fn deployment(
         tls,
         spec: Arc::new(spec.clone()),
         invalid_settings: invalid,
-        managed: None,
+        ..Deployment::new(NodeKind::Server, name.clone(), target, version.span)
     };
     if let Some((service, version)) = platform.service().zip(offered) {
         managed::lower(lowering, &mut deployment, service, version);
@@ -159,7 +156,7 @@ fn catalog_version(
     Some((Spanned::new(offered.catalog_version(), version.span), Some(offered)))
 }
 
-fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
+fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
     // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
     if !target.build.tls {
         return None;
@@ -177,7 +174,7 @@ fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Op
 fn needs_tls_table(
     lowering: &Lowering<'_>,
     name: &Spanned<String>,
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
     topology: Spanned<TopologyKind>,
     target: &Target,
 ) -> bool {
@@ -212,7 +209,7 @@ pub(super) fn observer(credentials: &Spanned<ObserverSpec>) -> Option<Login> {
 /// The `config` tables of the profiles that a deployment names.
 pub(super) fn profiles<'a>(
     lowering: &mut Lowering<'a>,
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
 ) -> Vec<&'a crate::spec::ConfigTable> {
     profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value))
 }
@@ -244,7 +241,7 @@ pub(super) struct NodeLayout {
 fn place(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
-    record: &Spanned<RedisSpec>,
+    record: &Spanned<DeploymentSpec>,
     topology: Spanned<TopologyKind>,
 ) -> Option<NodeLayout> {
     report_misplaced_keys(lowering, name, record, topology);
@@ -317,7 +314,7 @@ pub(super) fn require_key<'s, T>(
 fn report_misplaced_keys(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
-    record: &Spanned<RedisSpec>,
+    record: &Spanned<DeploymentSpec>,
     topology: Spanned<TopologyKind>,
 ) {
     use TopologyKind::{Cluster, Replicated, Sentinel, Standalone};
@@ -351,7 +348,7 @@ fn report_misplaced_keys(
 fn lower_monitor(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
     topology: Spanned<TopologyKind>,
 ) -> Option<Monitor> {
     let table = require_key(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
@@ -362,7 +359,7 @@ fn lower_monitor(
 
 /// What the nodes of one deployment share while they are lowered.
 struct NodeContext<'a> {
-    spec: &'a RedisSpec,
+    spec: &'a DeploymentSpec,
     topology: Spanned<TopologyKind>,
     tls: Option<&'a Tls>,
     name: &'a Spanned<String>,

@@ -86,10 +86,10 @@ mod tests {
         ), &[])
         .model
         .unwrap();
-        let sentinels = &model.sentinels[0].service;
+        let sentinels = &model.sentinel_set("main").unwrap().service;
         assert_eq!(sentinels.binary, "/usr/bin/valkey-server");
         assert_eq!(sentinels.install_dir, "/etc/cachewright/sentinels-main");
-        let memcached = &model.memcached[0].service;
+        let memcached = &model.memcached().next().unwrap().service;
         assert_eq!((memcached.user.as_str(), memcached.install_dir.as_str()), ("www", "/opt/m"));
         assert_eq!(memcached.group, None);
     }

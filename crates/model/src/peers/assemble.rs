@@ -7,7 +7,7 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Span, Spanned};
 
 use super::{Network, Peer, Peers, ReplicaSet};
-use crate::{Deployment, Host, HostId, Model, Monitor, Node, NodeId, SentinelSet, Topology};
+use crate::{Deployment, Host, HostId, Model, Monitor, Node, NodeId, Topology};
 
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
@@ -21,18 +21,11 @@ impl Peers {
             placed: BTreeSet::new(),
             sentinels: Vec::new(),
         };
-        let deployments = self.sets.iter().filter_map(|set| assembler.deployment(set)).collect();
+        let mut deployments: Vec<_> = self.sets.iter().filter_map(|set| assembler.deployment(set)).collect();
         let Assembler { hosts, mut sentinels, .. } = assembler;
         sentinels.sort_by(|a, b| a.name.value.cmp(&b.name.value));
-        Model {
-            runtime: None,
-            hosts,
-            deployments,
-            sentinels,
-            memcached: Vec::new(),
-            peers: self,
-            ..base.clone()
-        }
+        deployments.extend(sentinels);
+        Model { runtime: None, hosts, deployments, peers: self, ..base.clone() }
     }
 
     /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
@@ -87,7 +80,7 @@ struct Assembler<'p> {
     hosts: Vec<Host>,
     /// The declarations that already have a node.
     placed: BTreeSet<Span>,
-    sentinels: Vec<SentinelSet>,
+    sentinels: Vec<Deployment>,
 }
 
 impl Assembler<'_> {
@@ -136,12 +129,12 @@ impl Assembler<'_> {
         if self.sentinels.iter().any(|other| other.name.value == name.value) {
             name.value = format!("{} ({})", name.value, self.sentinels.len());
         }
-        let mut sentinels = SentinelSet {
+        let mut sentinels = Deployment {
             name: name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(set, &members),
             invalid_settings: self.invalid_settings(&members),
-            ..first.sentinel.as_ref()?.sentinels.first()?.clone()
+            ..first.sentinel.as_ref()?.sentinel_sets().next()?.clone()
         };
         let may_belong = |peer: &Peer| {
             peer.sentinel.is_some() && (peer.monitored.is_empty() || peer.monitored.contains_key(master_name))
@@ -164,7 +157,7 @@ impl Assembler<'_> {
             peers.flat_map(|peer| std::iter::repeat_n(peer, peer.copies.min(MAX_COPIES))).collect();
         let node = |peer: &Peer| {
             let sentinel =
-                peer.sentinel.iter().flat_map(|model| &model.sentinels).find_map(|set| set.nodes.first());
+                peer.sentinel.iter().flat_map(Model::sentinel_sets).find_map(|set| set.nodes.first());
             Node {
                 id: NodeId(peer.name.value.clone()),
                 host: self.add_host(set, peer),

@@ -60,7 +60,7 @@ impl<'m> Link<'m> {
                 settings.get("auth-pass"),
             ),
             LinkKind::Voting { .. } => {
-                let settings = &self.client.sentinel.as_ref()?.sentinels.first()?.global_directives;
+                let settings = &self.client.sentinel.as_ref()?.sentinel_sets().next()?.global_directives;
                 // Without `sentinel-pass`, a sentinel sends its own password (`sentinelSendAuthIfNeeded`).
                 let password = settings.get("sentinel-pass");
                 let user = password.and(settings.get("sentinel-user")).and_then(first_arg);

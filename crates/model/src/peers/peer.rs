@@ -60,12 +60,12 @@ impl Peer {
     }
 
     pub fn config(&self) -> EffectiveConfig<'_> {
-        EffectiveConfig::for_server(&self.deployment, self.node())
+        EffectiveConfig::new(&self.deployment, self.node())
     }
 
     /// Whether a setting is invalid or could not be read.
     pub fn is_unknown(&self, name: &str) -> bool {
-        let group = self.config().group;
+        let group = &self.deployment;
         group.has_invalid(&[group.lookup_directive(name).map_or(name, |(_, canonical)| canonical)])
     }
 
@@ -87,9 +87,7 @@ impl Peer {
 
     /// How it monitors the primary with this name.
     pub fn monitor(&self, name: &str) -> Option<(&Deployment, &Monitor)> {
-        let deployments = &self.sentinel.as_ref()?.deployments;
-        let deployment =
-            &deployments[deployments.binary_search_by(|other| other.name.as_str().cmp(name)).ok()?];
+        let deployment = self.sentinel.as_ref()?.deployment(name)?;
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
         Some((deployment, monitor))
     }

@@ -3,12 +3,12 @@
 use cachewright_diagnostic::Spanned;
 
 use super::slots::SLOT_COUNT;
-use crate::spec::{PinRole, PinSpec, RedisSpec};
+use crate::spec::{DeploymentSpec, PinRole, PinSpec};
 use crate::{SlotRange, Slots};
 
 /// Adapts the pins of a cluster to its hosts and shards, and moves as little as possible: nodes stay where they are,
 /// and slots move only if a shard was added or removed. New shards and nodes get their pins when they are placed.
-pub fn repin(spec: &mut RedisSpec) {
+pub fn repin(spec: &mut DeploymentSpec) {
     let (Some(hosts), Some(count)) = (&spec.hosts, &spec.shards) else { return };
     let Ok(count @ 1..=super::MAX_SHARDS) = u16::try_from(count.value) else { return };
     let count = usize::from(count);

@@ -12,7 +12,7 @@ use cachewright_servers::catalog::memcached::option;
 use cachewright_servers::value::{Value, format_size_rounded};
 
 use crate::failover::{can_be_primary, replication_groups};
-use crate::{Deployment, Host, HostId, Memcached, Model, Node, NodeGroup, SentinelSet};
+use crate::{Deployment, Host, HostId, Model, Node};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.
@@ -195,13 +195,13 @@ fn estimate<'m>(model: &'m Model, mut machines: FootprintsByAddress<'m>) -> Vec<
     if machines.is_empty() {
         return Vec::new();
     }
-    for deployment in model.deployments.iter().filter(|deployment| deployment.all_nodes_resolved) {
+    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
         add_deployment(model, deployment, &mut machines);
     }
-    for set in &model.sentinels {
+    for set in model.sentinel_sets() {
         add_sentinels(model, set, &mut machines);
     }
-    for deployment in &model.memcached {
+    for deployment in model.memcached() {
         add_memcached(model, deployment, &mut machines);
     }
     let mut all: Vec<Footprint<'_>> = machines.into_values().collect();
@@ -232,7 +232,7 @@ fn empty_footprints(model: &Model, memory: fn(&Host) -> Option<Spanned<u64>>) ->
     machines
 }
 
-fn add_sentinels<'m>(model: &'m Model, set: &'m SentinelSet, machines: &mut FootprintsByAddress<'m>) {
+fn add_sentinels<'m>(model: &'m Model, set: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
     for node in &set.nodes {
         if let Some(footprint) = machines.get_mut(model.machine_address(node.host)) {
             footprint.add(&set.name.value, MemoryUse::Sentinel, SENTINEL_BYTES, None);
@@ -240,7 +240,7 @@ fn add_sentinels<'m>(model: &'m Model, set: &'m SentinelSet, machines: &mut Foot
     }
 }
 
-fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut FootprintsByAddress<'m>) {
+fn add_memcached<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
     if ["memory-limit", "config", "profiles"].iter().any(|name| deployment.invalid_settings.contains(*name)) {
         return;
     }
@@ -258,7 +258,7 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut
 }
 
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
-fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span>)> {
+fn memory_limit(deployment: &Deployment, node: &Node) -> Option<(u64, Option<Span>)> {
     if let Some(setting) = node.overrides.get("memory-limit") {
         return Some((setting.first_arg()?.parse().ok()?, setting.origin.span()));
     }
@@ -270,7 +270,7 @@ fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span
 struct Estimator<'m> {
     model: &'m Model,
     deployment: &'m Deployment,
-    servers: NodeGroup<'m>,
+    servers: &'m Deployment,
     /// How many bytes clients write to each primary per second.
     write_rate: Option<u64>,
 }
@@ -283,7 +283,7 @@ fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &m
     let estimator = Estimator {
         model,
         deployment,
-        servers: NodeGroup::from_deployment(deployment),
+        servers: deployment,
         write_rate: deployment.write_rate_per_primary().map(|rate| rate.value),
     };
     for shard in &shards(deployment) {
@@ -452,7 +452,7 @@ impl<'m> Estimator<'m> {
 }
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
-pub fn uses_dual_channel_sync<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
+pub fn uses_dual_channel_sync<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
     let names = ["repl-rdb-channel", "dual-channel-replication-enabled"];
     names.into_iter().any(|name| servers.config_for(node).boolean(name) == Some(true))
 }

@@ -38,7 +38,7 @@ pub use self::savings::savings;
 use self::slabs::Slabs;
 use self::table::Table;
 use crate::spec::{Allocator, Platform};
-use crate::{Deployment, EffectiveConfig, Keyspace, Memcached, Model, NodeGroup, Topology};
+use crate::{Deployment, EffectiveConfig, Keyspace, Model, Topology};
 
 const SLOTS: f64 = 16_384.0;
 
@@ -139,8 +139,8 @@ impl Sizing<'_> {
 
 /// The estimate for each deployment that has keyspaces.
 pub fn estimate(model: &Model) -> Vec<Sizing<'_>> {
-    let redis = model.deployments.iter().filter_map(|deployment| size_redis(model, deployment));
-    redis.chain(model.memcached.iter().filter_map(|deployment| size_memcached(model, deployment))).collect()
+    let redis = model.servers().filter_map(|deployment| size_redis(model, deployment));
+    redis.chain(model.memcached().filter_map(|deployment| size_memcached(model, deployment))).collect()
 }
 
 /// What the tables for the keys of one database take beyond what `MEMORY USAGE` reports.
@@ -168,7 +168,7 @@ fn stores(model: &Model, deployment: &Deployment) -> Option<[Store; 2]> {
     if !has_keyspaces || !deployment.all_nodes_resolved {
         return None;
     }
-    let config = EffectiveConfig::for_server(deployment, deployment.nodes.first()?);
+    let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
     let allocators = match deployment.spec.build.as_ref().and_then(|build| build.allocator) {
         Some(allocator) => [allocator.value; 2],
         None if deployment.platform() == Platform::Hosts => [Allocator::Jemalloc, Allocator::SystemJemalloc],
@@ -225,7 +225,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
         store(bound).key_tables(all, expiring, slots)
     });
 
-    let configs = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
+    let configs = || deployment.configs();
     let has_replicas = deployment.nodes.len() > deployment.primary_count();
     let backlog = if has_replicas {
         configs().filter_map(|config| config.bytes("repl-backlog-size")).max().unwrap_or(0)
@@ -247,7 +247,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
     })
 }
 
-fn size_memcached<'m>(model: &'m Model, deployment: &'m Memcached) -> Option<Sizing<'m>> {
+fn size_memcached<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing<'m>> {
     let has_keyspaces = model.keyspaces_in(&deployment.name).next().is_some();
     if !has_keyspaces || !deployment.invalid_settings.is_empty() {
         return None;

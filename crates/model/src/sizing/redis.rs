@@ -63,7 +63,7 @@ impl Store {
         };
         let unless_zero = |limit| if limit == 0 { u64::MAX } else { limit };
         let policy = config.enum_value("maxmemory-policy").unwrap_or_default();
-        let target = config.group.target;
+        let target = config.deployment.target;
         Store {
             layout: Layout::new(target.engine, target.versions.last),
             allocator,

@@ -3,7 +3,7 @@
 use cachewright_servers::catalog::memcached::option;
 
 use super::group::KeyGroup;
-use crate::{Memcached, Node};
+use crate::{Deployment, Node};
 
 const PAGE_BYTES: u64 = 1 << 20;
 /// The default `slab_chunk_max`. Larger items are chains of chunks.
@@ -23,7 +23,7 @@ pub(super) struct Slabs {
 }
 
 impl Slabs {
-    pub(super) fn new(deployment: &Memcached, node: &Node) -> Slabs {
+    pub(super) fn new(deployment: &Deployment, node: &Node) -> Slabs {
         let factor =
             number(deployment, node, "slab-growth-factor").filter(|factor| *factor > 1.0).unwrap_or(1.25);
         let first =
@@ -71,7 +71,7 @@ impl Slabs {
 }
 
 /// A numeric option of a node, or its default.
-pub(super) fn number(deployment: &Memcached, node: &Node, name: &str) -> Option<f64> {
+pub(super) fn number(deployment: &Deployment, node: &Node, name: &str) -> Option<f64> {
     match node.overrides.get(name) {
         Some(setting) => setting.first_arg()?.parse().ok(),
         None => option(name)?.at(deployment.target.versions.last)?.default?.parse().ok(),

@@ -35,10 +35,10 @@ pub(crate) use self::names::Account;
 pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path};
 use self::raw::{RawNode, RawValue};
 pub use self::records::{
-    AcceptSpec, ArtifactEngine, ArtifactScope, BaselineSpec, BuildSpec, CredentialsSpec, DataType, Disk,
-    FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec,
-    PinSpec, Platform, ProfileSpec, Purpose, RedisSpec, Replicas, SentinelsSpec, Spec, Strategy, Survives,
-    TlsSpec, TopologyKind, UserSpec,
+    AcceptSpec, ArtifactEngine, ArtifactScope, BaselineSpec, BuildSpec, CredentialsSpec, DataType,
+    DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, McpSpec, MemcachedSpec,
+    MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose, Replicas, SentinelsSpec, Spec, Strategy,
+    Survives, TlsSpec, TopologyKind, UserSpec,
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,

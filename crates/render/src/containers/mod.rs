@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::{Platform, SecretRef, Survives};
-use cachewright_model::{AnyNode, HostId, Model, NodeId, Topology, ZONES};
+use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind, Topology, ZONES};
 use cachewright_servers::catalog::Engine;
 use serde::Serialize;
 
@@ -198,19 +198,19 @@ impl Workload {
             path.trim_start_matches('/')
                 .replace(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c), "-")
         };
-        let deployments: Vec<_> = match *first {
-            AnyNode::Server(deployment, _) => vec![deployment],
-            AnyNode::Sentinel(set, _) => {
-                model.monitored_deployments(set).map(|(deployment, ..)| deployment).collect()
+        let deployments: Vec<_> = match first.kind() {
+            NodeKind::Server => vec![first.deployment],
+            NodeKind::Sentinel => {
+                model.monitored_deployments(first.deployment).map(|(deployment, ..)| deployment).collect()
             }
-            AnyNode::Memcached(..) => Vec::new(),
+            NodeKind::Memcached => Vec::new(),
         };
         let is_survived = |failure: &Survives| {
             deployments
                 .iter()
                 .any(|deployment| deployment.spec.survives.is_some_and(|own| own.value == *failure))
         };
-        let is_sentinel = matches!(first, AnyNode::Sentinel(..));
+        let is_sentinel = first.deployment.is_sentinel();
         let mut waits_for = Vec::new();
         if is_sentinel {
             for deployment in &deployments {
@@ -241,10 +241,8 @@ impl Workload {
 fn ports(node: &AnyNode<'_>) -> Vec<Port> {
     let mut ports: Vec<Port> =
         ["client", "tls"].into_iter().zip(node.ports()).map(|(name, number)| Port { name, number }).collect();
-    if let AnyNode::Server(deployment, node) = node
-        && matches!(deployment.topology, Topology::Cluster { .. })
-    {
-        ports.push(Port { name: "bus", number: meet_address(deployment, node).bus() });
+    if node.deployment.in_cluster() {
+        ports.push(Port { name: "bus", number: meet_address(node.deployment, node.node).bus() });
     }
     ports
 }

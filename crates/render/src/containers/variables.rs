@@ -20,17 +20,17 @@ const TLS_OPTIONS: [(&str, &str); 4] = [
 pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     let Some(config) = node.config() else { return };
     let (model, engine) = (renderer.model, node.target().engine);
-    let (tls, own) = match *node {
-        AnyNode::Server(deployment, node) => (deployment.tls, server(model, deployment, node, &config)),
-        AnyNode::Sentinel(set, _) => {
-            let monitored = model.monitored_deployments(set).map(|(.., monitor)| monitor.master_name.clone());
-            let password = config.setting("requirepass").and_then(Setting::secret);
-            (set.tls, vec![("login_secret", source(password)), ("monitored", list(monitored))])
-        }
-        AnyNode::Memcached(..) => return,
+    let deployment = node.deployment;
+    let own = if deployment.is_sentinel() {
+        let monitored =
+            model.monitored_deployments(deployment).map(|(.., monitor)| monitor.master_name.clone());
+        let password = config.setting("requirepass").and_then(Setting::secret);
+        vec![("login_secret", source(password)), ("monitored", list(monitored))]
+    } else {
+        server(model, deployment, node.node, &config)
     };
     let mut tls_options = Vec::new();
-    if uses_tls(tls) {
+    if uses_tls(deployment.tls) {
         tls_options.push("--tls".to_owned());
         for (option, setting) in TLS_OPTIONS {
             if let Some(path) = config.text(setting) {
@@ -68,8 +68,7 @@ fn source(secret: Option<&SecretRef>) -> String {
 
 /// The password with which a server asks its sentinels for a failover.
 pub(super) fn sentinel_password<'m>(model: &'m Model, node: &AnyNode<'_>) -> Option<&'m SecretRef> {
-    let AnyNode::Server(deployment, _) = node else { return None };
-    model.sentinels_of(deployment)?.shared_settings.get("requirepass")?.secret()
+    model.sentinels_of(node.deployment)?.shared_settings.get("requirepass")?.secret()
 }
 
 fn server(model: &Model, deployment: &Deployment, node: &Node, config: &EffectiveConfig<'_>) -> Variables {
@@ -93,7 +92,7 @@ fn server(model: &Model, deployment: &Deployment, node: &Node, config: &Effectiv
                 .map(|sentinel| format!("{} {}", address(sentinel), sentinel.port));
             variables.extend([
                 ("sentinels", list(sentinels)),
-                ("sentinel_secret", source(sentinel_password(model, &AnyNode::Server(deployment, node)))),
+                ("sentinel_secret", source(sentinel_password(model, &AnyNode::new(deployment, node)))),
                 (
                     "sentinel_uses_tls",
                     flag(set.and_then(|set| set.tls).is_some_and(|tls| !tls.has_plain_port)),

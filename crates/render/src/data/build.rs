@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright_model::spec::ArtifactEngine;
 use cachewright_model::{
-    Deployment, Host, HostId, Memcached, Model, Monitor, Node, NodeId, SentinelSet, Setting, SettingValue,
-    Topology,
+    Deployment, Host, HostId, Model, Monitor, Node, NodeId, Setting, SettingValue, Topology,
 };
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::Value;
@@ -37,11 +36,9 @@ pub(crate) struct GroupData {
 impl FleetData {
     /// `is_selected` filters deployments and Sentinel sets by their directory.
     pub(crate) fn new(model: &Model, is_selected: impl Fn(&str) -> bool) -> Self {
-        let redis =
-            model.deployments.iter().filter(|d| is_selected(&d.name)).map(|d| from_deployment(model, d));
-        let memcached =
-            model.memcached.iter().filter(|d| is_selected(&d.name)).map(|d| from_memcached(model, d));
-        let sets = model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set)));
+        let redis = model.servers().filter(|d| is_selected(&d.name)).map(|d| from_deployment(model, d));
+        let memcached = model.memcached().filter(|d| is_selected(&d.name)).map(|d| from_memcached(model, d));
+        let sets = model.sentinel_sets().filter(|set| is_selected(&set.dir_name()));
         let mut deployments: Vec<GroupData> = redis.chain(memcached).collect();
         deployments.sort_by(|a, b| a.name.cmp(&b.name));
         FleetData { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
@@ -199,7 +196,7 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
     node.settings.insert(setting.name.clone(), String::from_utf8_lossy(&text).into_owned());
 }
 
-fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
+fn from_memcached(model: &Model, deployment: &Deployment) -> GroupData {
     let record = DeploymentData {
         name: deployment.name.value.clone(),
         folder: deployment.name.value.clone(),
@@ -224,8 +221,8 @@ fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
     group_data(ArtifactEngine::Memcached, record, nodes)
 }
 
-fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
-    let watches = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
+fn from_sentinels(model: &Model, set: &Deployment) -> GroupData {
+    let watches = model.servers().filter_map(|deployment| match &deployment.topology {
         Topology::Sentinel { monitor, .. } if monitor.sentinel_set.value == set.name.value => {
             Some(monitor_data(deployment, monitor))
         }
@@ -233,7 +230,7 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
     });
     let record = DeploymentData {
         name: set.name.value.clone(),
-        folder: sentinel_conf::dir_name(set),
+        folder: set.dir_name(),
         kind: ArtifactEngine::Sentinel.name(),
         engine: set.target.engine.name(),
         version: set.target.versions.to_string(),

@@ -169,13 +169,12 @@ fn connection(
     };
     let monitor =
         if let Topology::Sentinel { monitor, .. } = &deployment.topology { Some(monitor) } else { None };
-    let set = monitor
-        .and_then(|monitor| model.sentinels.iter().find(|set| set.name.value == monitor.sentinel_set.value));
+    let set = monitor.and_then(|monitor| model.sentinel_set(&monitor.sentinel_set));
     let sentinels = set.map(|set| {
-        let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::Sentinel(set, node)).collect();
+        let nodes: Vec<_> = set.nodes.iter().map(|node| AnyNode::new(set, node)).collect();
         endpoint(model, &nodes, set.shared_settings.get("requirepass").and_then(Setting::secret).map(locate))
     });
-    let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
+    let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node)).collect();
     nodes.rotate_left(deployment.topology.primary_and_shard(0).0);
     // The spec may only know the hash of the password.
     let fallback = SecretRef::Env("CACHE_PASSWORD".to_owned());

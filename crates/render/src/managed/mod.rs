@@ -19,7 +19,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
 }
 
 fn deployments(model: &Model, platform: Platform) -> impl Iterator<Item = (&Deployment, &Managed)> {
-    let on_platform = model.deployments.iter().filter(move |deployment| deployment.platform() == platform);
+    let on_platform = model.servers().filter(move |deployment| deployment.platform() == platform);
     on_platform.filter_map(|deployment| Some((deployment, deployment.managed.as_ref()?)))
 }
 

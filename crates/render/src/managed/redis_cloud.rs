@@ -21,7 +21,7 @@ pub fn dataset_gigabytes(deployment: &Deployment) -> Option<f64> {
     if deployment.is_essentials() {
         return None;
     }
-    let bytes = EffectiveConfig::for_server(deployment, deployment.nodes.first()?).bytes("maxmemory")?;
+    let bytes = EffectiveConfig::new(deployment, deployment.nodes.first()?).bytes("maxmemory")?;
     let total = u128::from(bytes) * deployment.primary_count() as u128;
     // `import` rounds up to whole megabytes for each shard, which must not add a tenth.
     let tenths =

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
-use cachewright_model::{Deployment, Memcached, Model, SentinelSet, SettingValue, Topology, User};
+use cachewright_model::{Deployment, Model, SettingValue, Topology, User};
 use cachewright_servers::catalog;
 use cachewright_servers::text::acl::{AclRule, write_rule};
 use cachewright_test_fleets::compare;
@@ -89,7 +89,7 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
         first
     };
     let build_key = build_key(server);
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let (engine, name) = (deployment.target.engine, &deployment.name.value);
         writeln!(layer, "[{engine}.{name}]\nport = {}\n{build_key}", reserve_ports(deployment.nodes.len()))
             .unwrap();
@@ -104,7 +104,7 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
             writeln!(layer, "[{engine}.{name}.nodes]\nunset = [{}]", renamed.join(", ")).unwrap();
         }
     }
-    for set in &model.sentinels {
+    for set in model.sentinel_sets() {
         writeln!(
             layer,
             "[sentinels.{}]\nport = {}\n{build_key}",
@@ -117,7 +117,7 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
             layer.push_str("unset = [\"observer\"]\n");
         }
     }
-    for deployment in &model.memcached {
+    for deployment in model.memcached() {
         let port = reserve_ports(deployment.nodes.len());
         writeln!(layer, "[memcached.{}]\nport = {port}", deployment.name.value).unwrap();
     }
@@ -198,14 +198,14 @@ fn the_newest_versions_start_on_the_nearest_server() {
 /// Starts the nodes of a fleet that the server supports, and compares them if there is a login.
 fn start_and_compare_nodes(fleet: &LocalFleet, server: &Server, stats: &mut Stats) {
     if !server.engine.is_redis_like() {
-        for deployment in &fleet.model.memcached {
+        for deployment in fleet.model.memcached() {
             start_memcached(fleet, server, deployment, stats);
         }
         return;
     }
     // Nodes of a deployment are nearly the same.
     let max_nodes = if is_exhaustive() { usize::MAX } else { 1 };
-    for deployment in &fleet.model.deployments {
+    for deployment in fleet.model.servers() {
         for node in deployment.nodes.iter().take(max_nodes) {
             let instance =
                 with_admin_login(fleet.launch(server, deployment, node), fleet, deployment).start();
@@ -223,7 +223,7 @@ fn start_and_compare_nodes(fleet: &LocalFleet, server: &Server, stats: &mut Stat
             }
         }
     }
-    for set in &fleet.model.sentinels {
+    for set in fleet.model.sentinel_sets() {
         for node in set.nodes.iter().take(max_nodes) {
             let launch = fleet.launch_sentinel(server, set, node);
             let password = set.setting(node, "requirepass").map(|setting| &setting.value);
@@ -326,9 +326,9 @@ fn expected_user(instance: &RunningServer, user: &User, passwords: &Passwords) -
 }
 
 /// Asserts that `SENTINEL MASTER` matches each monitored deployment. Returns the number of compared fields.
-fn compare_monitors(sentinel: &RunningServer, fleet: &LocalFleet, set: &SentinelSet) -> usize {
+fn compare_monitors(sentinel: &RunningServer, fleet: &LocalFleet, set: &Deployment) -> usize {
     let mut compared = 0;
-    for deployment in &fleet.model.deployments {
+    for deployment in fleet.model.servers() {
         let Topology::Sentinel { primary, monitor } = &deployment.topology else { continue };
         assert_eq!(monitor.sentinel_set.value, set.name.value);
         let node = &deployment.nodes[*primary];
@@ -354,7 +354,7 @@ fn compare_monitors(sentinel: &RunningServer, fleet: &LocalFleet, set: &Sentinel
 }
 
 /// Starts every memcached of a deployment with its rendered arguments, and compares `stats settings`.
-fn start_memcached(fleet: &LocalFleet, server: &Server, deployment: &Memcached, stats: &mut Stats) {
+fn start_memcached(fleet: &LocalFleet, server: &Server, deployment: &Deployment, stats: &mut Stats) {
     let version = server.catalog_version();
     for node in &deployment.nodes {
         let name = &deployment.name.value;

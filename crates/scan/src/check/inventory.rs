@@ -123,12 +123,8 @@ impl ServerRow {
 
 /// The name, release and number of nodes of each deployment and sentinel set.
 pub(super) fn deployments(model: &Model) -> impl Iterator<Item = (&Spanned<String>, Release, usize)> {
-    let servers = model.deployments.iter().map(|set| {
+    model.deployments.iter().map(|set| {
         let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
         (&set.name, Release { versions, ..set.target.release() }, set.nodes.len())
-    });
-    let sentinels = model.sentinels.iter().map(|set| (&set.name, set.target.release(), set.nodes.len()));
-    servers
-        .chain(sentinels)
-        .chain(model.memcached.iter().map(|set| (&set.name, set.target.release(), set.nodes.len())))
+    })
 }

@@ -54,6 +54,7 @@ impl ServerCheck<'_> {
             let mut model = cachewright_model::lower(&spec, &layers, &mut diagnostics);
             model.runtime.clone_from(&self.server.runtime);
             if let ([deployment], Some(setting)) = (model.deployments.as_mut_slice(), self.replicaof(target))
+                && deployment.is_server()
             {
                 deployment.invalid_settings.remove(&setting.name);
                 Arc::make_mut(&mut deployment.shared_settings).set(setting);

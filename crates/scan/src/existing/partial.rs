@@ -132,21 +132,15 @@ impl ServerCheck<'_> {
         for deployment in &mut model.deployments {
             deployment.invalid_settings.extend(names.iter().cloned());
             remove(Arc::make_mut(&mut deployment.shared_settings));
+            remove(&mut deployment.global_directives);
+            deployment.nodes.iter_mut().for_each(|node| remove(&mut node.overrides));
             if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
                 // A sentinel's file says nothing about the settings of its primaries.
                 deployment.invalid_settings.insert(ALL_SETTINGS.to_owned());
                 remove(&mut monitor.settings);
             }
         }
-        for set in &mut model.sentinels {
-            set.invalid_settings.extend(names.iter().cloned());
-            remove(Arc::make_mut(&mut set.shared_settings));
-            remove(&mut set.global_directives);
-        }
-        for deployment in &mut model.memcached {
-            deployment.invalid_settings.extend(names.iter().cloned());
-            deployment.nodes.iter_mut().for_each(|node| remove(&mut node.overrides));
-        }
+
         if let Some(runtime) = &mut model.runtime {
             runtime.is_managed |= self.has_unknown(&UnknownScope::Runtime);
         }

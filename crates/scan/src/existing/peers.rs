@@ -49,7 +49,7 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     let sentinel = result.known_sentinel.as_ref();
     let is_known = |name| {
         sentinel.is_some_and(|model: &Model| {
-            model.sentinels.iter().all(|set| !set.invalid_settings.contains(name))
+            model.sentinel_sets().all(|set| !set.invalid_settings.contains(name))
         })
     };
     let id = match server.sentinel_lines("myid").last() {

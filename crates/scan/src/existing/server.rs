@@ -110,7 +110,7 @@ impl<'s> ServerCheck<'s> {
                 .diagnostics
                 .append(check_where(&model, |rule| [open_user::RULE, undone_rule::RULE].contains(&rule)));
         }
-        result.known_config = model.deployments.pop();
+        result.known_config = model.deployments.pop().filter(Deployment::is_server);
     }
 
     fn can_run(&self, rule: &Rule) -> bool {

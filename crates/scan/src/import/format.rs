@@ -1,7 +1,7 @@
 //! Formats an imported spec: keys in the order of the language reference, short tables inline, long ones as sections.
 
 use cachewright_model::spec::raw::{RawTable, RawValue};
-use cachewright_model::spec::{MemcachedSpec, MonitorSpec, RedisSpec, SentinelsSpec, Spec};
+use cachewright_model::spec::{DeploymentSpec, MemcachedSpec, MonitorSpec, SentinelsSpec, Spec};
 use toml_edit::{DocumentMut, Item, Value};
 
 /// A table that would make a longer line becomes a section.
@@ -59,7 +59,7 @@ fn to_inline_table(path: &[&str], table: &RawTable) -> Value {
 fn sorted_entries<'t>(path: &[&str], table: &'t RawTable) -> Vec<(&'t str, &'t RawValue)> {
     let fields = match path {
         [] => Spec::RECORD.fields,
-        ["redis" | "valkey", _] => RedisSpec::RECORD.fields,
+        ["redis" | "valkey", _] => DeploymentSpec::RECORD.fields,
         ["redis" | "valkey", _, "sentinel"] => MonitorSpec::RECORD.fields,
         ["sentinels", _] => SentinelsSpec::RECORD.fields,
         ["memcached", _] => MemcachedSpec::RECORD.fields,

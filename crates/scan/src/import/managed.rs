@@ -69,8 +69,7 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
     notes.extend(notes::from_check(&compiled));
     notes.sort();
     notes.dedup();
-    let passwords =
-        compiled.model.iter().flat_map(|model| &model.deployments).flat_map(Deployment::passwords);
+    let passwords = compiled.model.iter().flat_map(|model| model.servers()).flat_map(Deployment::passwords);
     let variables = passwords.map(|(SecretRef::Env(name) | SecretRef::File(name))| name.clone()).collect();
     let comments: String =
         notes.iter().flat_map(|note| ["# ".to_owned(), note.to_string(), "\n".to_owned()]).collect();

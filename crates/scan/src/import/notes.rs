@@ -7,7 +7,7 @@ use cachewright_diagnostic::{Level, Redaction, Sources, Span, builtin};
 use cachewright_lint::Compiled;
 use cachewright_model::runtime::NetworkMode;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Setting, UnknownScope};
+use cachewright_model::{Setting, UnknownScope};
 
 use super::lines::{LineOutcome, LineReport};
 use super::rendered::Rendered;
@@ -116,7 +116,7 @@ pub(super) fn shared_variables(
     let mut deployments: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     let mut ambiguous = BTreeSet::new();
     for (index, Rendered { node, .. }) in
-        nodes.iter().filter(|(_, rendered)| matches!(rendered.node, AnyNode::Server(..)))
+        nodes.iter().filter(|(_, rendered)| rendered.node.deployment.is_server())
     {
         if let Some(SecretRef::Env(name)) = node.setting("requirepass").and_then(Setting::secret) {
             deployments.entry(name).or_default().insert(node.group_dir());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::{
-    AnyNode, Deployment, Derivation, Model, Node, Origin, SentinelSet, Setting, SettingValue, User,
+    AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, Setting, SettingValue, User,
 };
 use cachewright_render::password_index;
 use cachewright_servers::text::acl::{AclRule, Sensitive};
@@ -28,8 +28,7 @@ pub(super) fn rendered_nodes<'m>(
     secrets: &'m ImportedSecrets,
 ) -> BTreeMap<usize, Rendered<'m>> {
     let imported = AnyNode::all(model).filter_map(|node| {
-        let section =
-            if matches!(node, AnyNode::Sentinel(..)) { "sentinels" } else { node.target().engine.name() };
+        let section = node.deployment.section();
         let index = draft.nodes.get(&(section, node.group_name().value.clone(), node.id().0.clone()))?;
         Some((*index, Rendered::new(model, node, secrets)))
     });
@@ -40,18 +39,18 @@ impl<'m> Rendered<'m> {
     fn new(model: &'m Model, node: AnyNode<'m>, secrets: &'m ImportedSecrets) -> Self {
         let snapshot = Snapshot::new(*node.target());
         let mut rendered = Rendered { node, snapshot, derivations: BTreeMap::new(), model, secrets };
-        match node {
-            AnyNode::Server(deployment, node) => rendered.add_server(deployment, node),
-            AnyNode::Sentinel(set, node) => rendered.add_sentinel(set, node),
-            AnyNode::Memcached(_, node) => rendered.add_settings(node.overrides.list()),
+        match node.kind() {
+            NodeKind::Server => rendered.add_server(node.deployment, node.node),
+            NodeKind::Sentinel => rendered.add_sentinel(node.deployment, node.node),
+            NodeKind::Memcached => rendered.add_settings(node.node.overrides.list()),
         }
         rendered
     }
 
     /// The host and port that the spec gives replicas and sentinels for this server.
     pub(super) fn own_address(&self) -> Option<[String; 2]> {
-        let AnyNode::Server(deployment, node) = self.node else { return None };
-        Some(self.address(deployment, node))
+        let AnyNode { deployment, node } = self.node;
+        deployment.is_server().then(|| self.address(deployment, node))
     }
 
     fn address(&self, deployment: &Deployment, node: &Node) -> [String; 2] {
@@ -70,7 +69,7 @@ impl<'m> Rendered<'m> {
         }
     }
 
-    fn add_sentinel(&mut self, set: &'m SentinelSet, node: &'m Node) {
+    fn add_sentinel(&mut self, set: &'m Deployment, node: &'m Node) {
         self.add_settings(set.settings(node));
         for setting in set.global_directives_for(node) {
             self.add(Key::sentinel(set.target, &setting.name, None), setting);

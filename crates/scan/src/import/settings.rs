@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_model::UnknownScope;
 use cachewright_model::spec::raw::{RawEntry, RawTable, RawValue};
-use cachewright_model::{AnyNode, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 
@@ -36,8 +36,8 @@ pub(super) fn add_settings(
         let Some(node) = skeleton.get(index) else { continue };
         let RecordNodes { has_replicas, nodes } = records.entry([section, name]).or_default();
         nodes.push((id.clone(), differing_settings(&instances[*index], &originals[*index], node)));
-        if let AnyNode::Server(deployment, _) = node.node {
-            *has_replicas = deployment.has_replicas();
+        if node.node.deployment.is_server() {
+            *has_replicas = node.node.deployment.has_replicas();
             // A deployment has the same users on all nodes.
             for (user, entry) in &instances[*index].users.entries {
                 let record = with_joined_rules(entry.value.value.clone());

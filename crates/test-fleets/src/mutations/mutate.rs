@@ -97,7 +97,7 @@ fn is_known_key(word: &str) -> bool {
         language::HostSpec::RECORD,
         language::ProfileSpec::RECORD,
         language::SentinelsSpec::RECORD,
-        language::RedisSpec::RECORD,
+        language::DeploymentSpec::RECORD,
         language::MemcachedSpec::RECORD,
         language::BuildSpec::RECORD,
         language::CredentialsSpec::RECORD,

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use cachewright_live::InfoFields;
-use cachewright_model::{Model, Sentinel, SentinelSet, Setting};
+use cachewright_model::{Deployment, Model, Node, Setting};
 
 use super::roles::same_host;
 
@@ -47,7 +47,7 @@ pub(crate) struct NodeAddresses {
 
 impl NodeAddresses {
     /// Where other sentinels find this one.
-    pub(crate) fn for_sentinel(model: &Model, set: &SentinelSet, sentinel: &Sentinel) -> Self {
+    pub(crate) fn for_sentinel(model: &Model, set: &Deployment, sentinel: &Node) -> Self {
         let globals = set.global_directives_for(sentinel);
         let global = |name: &str| {
             let setting = globals.iter().find(|setting| setting.name == name)?;

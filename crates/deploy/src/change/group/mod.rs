@@ -19,7 +19,9 @@ use crate::change::NodeReport;
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
     let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
     for (index, (node, state)) in states.iter().enumerate() {
-        if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state)
+        let AnyNode { deployment, node } = *node;
+        if let NodeState::Server(reported) = state
+            && deployment.is_server()
             && deployment.managed.is_none()
         {
             let (_, servers) =

@@ -5,7 +5,7 @@
 //! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
 
 use cachewright_live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Sentinel, SentinelSet, SettingValue};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
 use cachewright_servers::value::Value;
 
@@ -20,7 +20,8 @@ use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Serv
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
     let by_name = StateIndex::new(states);
     for (report, (node, state)) in reports.iter_mut().zip(states) {
-        let (AnyNode::Sentinel(set, sentinel), NodeState::Sentinel(reported)) = (node, state) else {
+        let AnyNode { deployment: set, node: sentinel } = *node;
+        let NodeState::Sentinel(reported) = state else {
             continue;
         };
         let (Ok(differences), Ok(monitored)) = (&mut report.outcome, &reported.monitored) else { continue };
@@ -44,8 +45,8 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
 /// One sentinel's view of one deployment.
 struct MonitorComparison<'s> {
     model: &'s Model,
-    sentinel_set: &'s SentinelSet,
-    sentinel: &'s Sentinel,
+    sentinel_set: &'s Deployment,
+    sentinel: &'s Node,
     deployment: &'s Deployment,
     initial_primary: &'s Node,
     monitor: &'s Monitor,
@@ -309,15 +310,15 @@ impl<'s> MonitorComparison<'s> {
                 return;
             }
         };
-        let others: Vec<&Sentinel> =
+        let others: Vec<&Node> =
             self.sentinel_set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
         let declared: Vec<NodeAddresses> = others
             .iter()
             .map(|peer| NodeAddresses::for_sentinel(self.model, self.sentinel_set, peer))
             .collect();
         let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
-        let part = |peer: &Sentinel| format!("sentinel {}", peer.id);
-        let observation = |peer: &Sentinel| self.states.sentinel(self.sentinel_set, peer);
+        let part = |peer: &Node| format!("sentinel {}", peer.id);
+        let observation = |peer: &Node| self.states.sentinel(self.sentinel_set, peer);
         for index in missing {
             // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
             let monitors_deployment = |reported: &SentinelState| {
@@ -412,8 +413,8 @@ impl<'s> MonitorComparison<'s> {
 
 /// The commands that make a sentinel monitor the primary at an address, with the options in the spec.
 pub(crate) fn monitor_commands(
-    sentinel_set: &SentinelSet,
-    sentinel: &Sentinel,
+    sentinel_set: &Deployment,
+    sentinel: &Node,
     monitor: &Monitor,
     host: &str,
     port: &str,
@@ -452,7 +453,7 @@ pub(crate) fn monitor_commands(
     commands
 }
 
-fn scripts_allowed(set: &SentinelSet, sentinel: &Sentinel) -> bool {
+fn scripts_allowed(set: &Deployment, sentinel: &Node) -> bool {
     let settings = set.global_directives_for(sentinel);
     settings
         .iter()

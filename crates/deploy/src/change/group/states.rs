@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_live::{NodeState, SentinelState, ServerState};
-use cachewright_model::{AnyNode, Deployment, Node, Sentinel, SentinelSet};
+use cachewright_model::{AnyNode, Deployment, Node, NodeKind};
 
 /// What is known about a node.
 pub(crate) enum Observation<'s, T> {
@@ -42,16 +42,17 @@ impl<'s> StateIndex<'s> {
     pub(crate) fn new(states: &'s [(AnyNode<'_>, NodeState)]) -> Self {
         let (mut servers, mut sentinels) = (BTreeMap::new(), BTreeMap::new());
         for (node, state) in states {
-            match node {
-                AnyNode::Server(deployment, node) => {
+            let key = (node.deployment.name.as_str(), node.id().0.as_str());
+            match node.kind() {
+                NodeKind::Server => {
                     let state = if let NodeState::Server(state) = state { Some(&**state) } else { None };
-                    servers.insert((deployment.name.value.as_str(), node.id.0.as_str()), state);
+                    servers.insert(key, state);
                 }
-                AnyNode::Sentinel(set, node) => {
+                NodeKind::Sentinel => {
                     let state = if let NodeState::Sentinel(state) = state { Some(&**state) } else { None };
-                    sentinels.insert((set.name.value.as_str(), node.id.0.as_str()), state);
+                    sentinels.insert(key, state);
                 }
-                AnyNode::Memcached(..) => {}
+                NodeKind::Memcached => {}
             }
         }
         StateIndex { servers, sentinels }
@@ -61,7 +62,7 @@ impl<'s> StateIndex<'s> {
         Observation::find(&self.servers, (deployment.name.value.as_str(), node.id.0.as_str()))
     }
 
-    pub(crate) fn sentinel(&self, set: &SentinelSet, sentinel: &Sentinel) -> Observation<'s, SentinelState> {
+    pub(crate) fn sentinel(&self, set: &Deployment, sentinel: &Node) -> Observation<'s, SentinelState> {
         Observation::find(&self.sentinels, (set.name.value.as_str(), sentinel.id.0.as_str()))
     }
 }

@@ -14,7 +14,7 @@ use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::messages::Message;
 use cachewright_diagnostic::output::{help, messages};
 use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
-use cachewright_model::{Model, SentinelSet};
+use cachewright_model::{Model, sentinels_dir};
 
 use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
 use crate::change::{Action, Change, ComparedValue, Subject};
@@ -129,7 +129,7 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
                 Some(Owner::Deployment(name)) => name.clone(),
-                Some(Owner::Sentinels(name)) => SentinelSet::dir_name(name),
+                Some(Owner::Sentinels(name)) => sentinels_dir(name),
                 None => message.fields.file.clone(),
             };
             all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));

@@ -5,7 +5,7 @@ use cachewright_diagnostic::output::help;
 use cachewright_live::{ConnectionDetails, LoginSource, PasswordSource, renamed_commands};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::evaluate_rules;
-use cachewright_model::{AnyNode, SettingValue, User};
+use cachewright_model::{NodeKind, SettingValue, User};
 use cachewright_render::client_binary;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::text::shell::quote;
@@ -93,17 +93,15 @@ fn risky_user_change_steps(
 
 fn restart_instructions(report: &DriftReport<'_>, nodes: &[usize]) -> String {
     let Some(node) = nodes.first().map(|index| &report.nodes[*index].node) else { return String::new() };
-    let dir = match node {
-        AnyNode::Server(deployment, _) => &deployment.service.install_dir,
-        AnyNode::Sentinel(set, _) => &set.service.install_dir,
-        AnyNode::Memcached(..) => return "roll out the rendered files and restart the server".to_owned(),
-    };
+    if node.deployment.is_memcached() {
+        return "roll out the rendered files and restart the server".to_owned();
+    }
+    let dir = &node.service().install_dir;
     let id = if nodes.len() == 1 { node.id().to_string() } else { "NODE".to_owned() };
-    let next = match node {
-        AnyNode::Server(..) => {
-            "restart the server as in `cachewright explain rollout#restarting-a-set`, so that no data is lost"
-        }
-        _ => "restart it",
+    let next = if node.deployment.is_server() {
+        "restart the server as in `cachewright explain rollout#restarting-a-set`, so that no data is lost"
+    } else {
+        "restart it"
     };
     format!("roll out the rendered files, run `{dir}/{id}/start.sh --renew` on the host, then {next}")
 }
@@ -131,15 +129,14 @@ fn shell_command(
     let name = command.args.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
     let no_user = || format!("run this again with `--user` and a user who may run {name}: the spec has none");
     let connection = connection.ok_or_else(no_user)?;
-    let line = match node {
-        AnyNode::Server(deployment, _) => {
-            redis_cli_command(report, &deployment.users, &deployment.target, connection, command)
+    let line = match node.kind() {
+        NodeKind::Server | NodeKind::Sentinel => {
+            redis_cli_command(report, &node.deployment.users, node.target(), connection, command)
         }
-        AnyNode::Sentinel(set, _) => redis_cli_command(report, &set.users, &set.target, connection, command),
-        AnyNode::Memcached(..) if !connection.tls_cli_args.is_empty() => {
+        NodeKind::Memcached if !connection.tls_cli_args.is_empty() => {
             return Err(format!("send it `{}` over TLS", command.args.join(" ")));
         }
-        AnyNode::Memcached(..) => netcat_command(connection, command),
+        NodeKind::Memcached => netcat_command(connection, command),
     };
     let line = line.ok_or_else(no_user)?;
     // A line with control characters would look different in a terminal.

@@ -41,13 +41,8 @@ pub(crate) fn for_drift<'m>(
     // The plan of a deployment also depends on what its sentinels see.
     let is_unwatched =
         |name: &&String| Group::monitor(model, name).is_some_and(|(set, _)| unknown.contains(&set));
-    let unwatched: Vec<String> = model
-        .deployments
-        .iter()
-        .map(|deployment| &deployment.name.value)
-        .filter(is_unwatched)
-        .cloned()
-        .collect();
+    let unwatched: Vec<String> =
+        model.servers().map(|deployment| &deployment.name.value).filter(is_unwatched).cloned().collect();
     unknown.extend(unwatched);
 
     let known = states.iter().zip(reports).filter(|((node, _), _)| !unknown.contains(&node.group_dir()));

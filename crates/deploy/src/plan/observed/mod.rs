@@ -71,11 +71,15 @@ pub enum UnitState {
 
 impl<'m> Observed<'m> {
     pub(crate) fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
-        let announced = |name: &str| match node {
-            AnyNode::Sentinel(set, sentinel) => {
-                set.global_directives_for(sentinel).into_iter().find(|setting| name.ends_with(&setting.name))
+        let announced = |name: &str| {
+            if node.deployment.is_sentinel() {
+                node.deployment
+                    .global_directives_for(node.node)
+                    .into_iter()
+                    .find(|setting| name.ends_with(&setting.name))
+            } else {
+                node.setting(name)
             }
-            _ => node.setting(name),
         };
         let text = |name| Some(announced(name)?.value.to_string());
         let hosts = ["replica-announce-ip", "cluster-announce-ip"].into_iter().filter_map(text);
@@ -213,9 +217,7 @@ impl<'m> Observed<'m> {
     fn work(&self, model: &Model, node: &AnyNode<'_>, status: &Status) -> Work {
         let mut known = Circumstances {
             accepts_requirepass: self.accepts_requirepass,
-            loads_data: self.server().is_some()
-                && (self.saves_data()
-                    || matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas())),
+            loads_data: self.server().is_some() && (self.saves_data() || node.deployment.has_replicas()),
             ..Circumstances::default()
         };
         // The spec may name only a minor version. The installed binary also shows a new patch release.

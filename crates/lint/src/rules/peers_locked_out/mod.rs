@@ -4,7 +4,7 @@
 mod existing;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Span};
-use cachewright_model::{Deployment, Model, Monitor, Node, SentinelSet, Topology};
+use cachewright_model::{Deployment, Model, Monitor, Node, Topology};
 
 use crate::access::{
     Authentication, authentication, default_user, has_invalid_auth_settings, is_non_empty,
@@ -18,16 +18,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if !model.has_spec {
         return existing::check(&model.peers, diagnostics);
     }
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
             continue;
         }
         diagnostics.extend(check_replicas(deployment));
         if let Topology::Sentinel { monitor, .. } = &deployment.topology
-            && let Some(sentinel_set) = model
-                .sentinels
-                .iter()
-                .find(|sentinel_set| sentinel_set.name.value == monitor.sentinel_set.value)
+            && let Some(sentinel_set) = model.sentinel_set(&monitor.sentinel_set)
         {
             diagnostics.extend(check_sentinels(deployment, monitor, sentinel_set));
         }
@@ -64,10 +61,10 @@ fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
 fn check_sentinels(
     deployment: &Deployment,
     monitor: &Monitor,
-    sentinel_set: &SentinelSet,
+    sentinel_set: &Deployment,
 ) -> Option<Diagnostic> {
     let has_auth_pass = monitor.settings.get("auth-pass").is_some();
-    if has_auth_pass || sentinel_set.spec.auth.is_some() || sentinel_set.invalid_settings.contains("auth") {
+    if has_auth_pass || sentinel_set.auth.is_some() || sentinel_set.invalid_settings.contains("auth") {
         return None;
     }
     let (auth_span, label) = auth_requirement(deployment)?;

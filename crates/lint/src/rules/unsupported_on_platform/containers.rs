@@ -46,7 +46,7 @@ pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
         }
         found.extend(own.into_iter().map(|diagnostic| diagnostic.owned_by(node.owner())));
     }
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let mut own = Vec::new();
         own.extend(sentinels(model, deployment));
         own.extend(survives(deployment));
@@ -60,10 +60,10 @@ pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
 
 fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
     let (platform, mut found) = (node.platform().title(), Vec::new());
-    let setting = |name| node.setting(name).or_else(|| node.node().overrides.get(name));
+    let setting = |name| node.setting(name);
     for (name, reason) in HOST_SETTINGS {
         let setting = setting(name)
-            .filter(|setting| node.config().is_none_or(|config| !config.group.is_default(setting)));
+            .filter(|setting| node.config().is_none_or(|config| !config.deployment.is_default(setting)));
         found.extend(setting.and_then(|setting| setting.origin.span()).map(|span| {
             unsupported(span, format!("`{name}` does not work on {platform}"), format!("remove it: {reason}"))
         }));
@@ -84,7 +84,7 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
 
 fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let target = node.target();
-    let span = node.config()?.group.version_span;
+    let span = node.config()?.deployment.version_span;
     if target.engine != Engine::Redis || target.versions.first >= OLDEST {
         return None;
     }
@@ -129,8 +129,11 @@ fn namespace(name: &Spanned<String>) -> Option<Diagnostic> {
 
 /// A save, a rewrite or a full sync writes the new file before it removes the old one.
 fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
-    let AnyNode::Server(deployment, server) = node else { return None };
-    let config = EffectiveConfig::for_server(deployment, server);
+    let deployment = node.deployment;
+    if !deployment.is_server() {
+        return None;
+    }
+    let config = deployment.config_for(node.node);
     let (size, needed) = (node.volume_size()?, config.bytes("maxmemory")?.saturating_mul(2));
     let declared = node.container().and_then(|container| container.volume_size);
     if size >= needed {
@@ -154,8 +157,10 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
 }
 
 fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
-    let AnyNode::Memcached(deployment, _) = node else { return None };
-    let entry = deployment.spec.nodes.entries().next()?;
+    if !node.deployment.is_memcached() {
+        return None;
+    }
+    let entry = node.deployment.spec.nodes.entries().next()?;
     Some(unsupported(
         entry.name.span,
         "all memcached pods of a StatefulSet have the same options",
@@ -192,7 +197,7 @@ fn survives(deployment: &Deployment) -> Option<Diagnostic> {
 
 /// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.
 fn restart(deployment: &Deployment) -> Option<Diagnostic> {
-    let config = EffectiveConfig::for_server(deployment, deployment.nodes.first()?);
+    let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
     let is_stuck = deployment.platform().has_containers()
         && matches!(deployment.topology, Topology::Replicated { .. })
         && deployment.has_replicas()
@@ -217,7 +222,7 @@ fn ports(deployment: &Deployment) -> Option<Diagnostic> {
     }
     let first = deployment.nodes.first()?;
     let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
-    let span = EffectiveConfig::for_server(deployment, other).setting_or_node_span("port");
+    let span = EffectiveConfig::new(deployment, other).setting_or_node_span("port");
     Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
 }
 

@@ -13,15 +13,15 @@ const MIN_CLOUD_DATASET_BYTES: u64 = (1 << 30) / 10 + 1;
 
 pub(super) fn check(model: &Model) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    for set in model.sentinels.iter().filter(|set| set.platform().is_managed()) {
+    for set in model.sentinel_sets().filter(|set| set.platform().is_managed()) {
         let help = format!("remove them; in a layer, write `sentinels.unset = [\"{}\"]`", set.name.value);
         found.push(unsupported(set.name.span, format!("{} has no sentinels", set.platform().title()), help));
     }
-    for deployment in model.memcached.iter().filter(|deployment| deployment.platform().is_managed()) {
+    for deployment in model.memcached().filter(|deployment| deployment.platform().is_managed()) {
         let title = format!("cachewright does not support memcached on {}", deployment.platform().title());
         found.push(unsupported(deployment.name.span, title, "give this deployment another `platform`"));
     }
-    for deployment in &model.deployments {
+    for deployment in model.servers() {
         let Some(managed) = &deployment.managed else { continue };
         let mut own = topology(deployment, managed);
         if model.has_spec {
@@ -178,7 +178,7 @@ fn login_without_tls(deployment: &Deployment) -> Option<Diagnostic> {
 
 fn redis_cloud(model: &Model, deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    let config = EffectiveConfig::for_server(deployment, &deployment.nodes[0]);
+    let config = EffectiveConfig::new(deployment, &deployment.nodes[0]);
     // In Essentials, the plan has the size.
     let dataset = config.bytes("maxmemory").map(|bytes| bytes.saturating_mul(managed.shards as u64));
     if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {
@@ -189,7 +189,7 @@ fn redis_cloud(model: &Model, deployment: &Deployment, managed: &Managed) -> Vec
             "set `maxmemory` to \"103mb\" or more",
         ));
     }
-    let earlier = model.deployments.iter().take_while(|other| other.name != deployment.name);
+    let earlier = model.servers().take_while(|other| other.name != deployment.name);
     let earlier: Vec<_> = earlier.filter(|other| other.platform() == Platform::RedisCloud).collect();
     for user in &deployment.users {
         let name = &user.name;

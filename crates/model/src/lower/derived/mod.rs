@@ -15,7 +15,7 @@ use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
 use crate::origin::{Derivation, Origin};
 use crate::settings::{Setting, SettingValue};
-use crate::spec::{RedisSpec, SecretRef, TlsSpec, TopologyKind};
+use crate::spec::{DeploymentSpec, SecretRef, TlsSpec, TopologyKind};
 use crate::topology::{Host, Login, Tls, User};
 
 /// A derived setting before validation.
@@ -61,7 +61,7 @@ fn setting_from_secret(
 
 /// The derived settings that all nodes of a deployment share.
 pub(super) fn deployment_settings(
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
     topology: Spanned<TopologyKind>,
     replication: Option<&Login>,
     tls: Option<&Tls>,
@@ -106,7 +106,7 @@ pub(super) fn is_managed_setting(setting: &DerivedSetting) -> bool {
 /// Settings for containers, unless the spec has its own value.
 pub(super) fn container_defaults(
     explicit: &MergedConfig,
-    spec: &RedisSpec,
+    spec: &DeploymentSpec,
     topology: TopologyKind,
 ) -> Vec<DerivedSetting> {
     let Some(platform) = spec.platform.filter(|platform| platform.has_containers()) else {

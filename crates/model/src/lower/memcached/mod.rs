@@ -18,14 +18,14 @@ use super::{Lowering, derived, memcached_option};
 use crate::origin::Derivation;
 use crate::settings::Setting;
 use crate::spec::MemcachedSpec;
-use crate::topology::{Host, Memcached, Node};
+use crate::topology::{Deployment, Host, Node, NodeKind};
 
 const DEFAULT_PORT: u16 = 11211;
 
 /// Lowers every deployment whose version is known.
-pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Memcached> {
+pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
     let spec = lowering.spec;
-    let mut all: Vec<Memcached> = spec
+    let mut all: Vec<Deployment> = spec
         .memcached
         .iter()
         .filter_map(|(name, record)| deployment(lowering, name, &record.value))
@@ -38,7 +38,7 @@ fn deployment(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
     spec: &MemcachedSpec,
-) -> Option<Memcached> {
+) -> Option<Deployment> {
     if spec.hosts.is_none() {
         lowering.report_missing_hosts("memcached", name);
     }
@@ -114,15 +114,15 @@ fn deployment(
         service.user = user;
         service.group = declared.and_then(|declared| Some(declared.group.as_ref()?.value.0.clone()));
     }
-    Some(Memcached {
-        name: name.clone(),
+    Some(Deployment {
         service,
-        target,
-        version_span: version.span,
         nodes,
-        spec: Arc::new(spec.clone()),
+        all_nodes_resolved: complete,
+        spec_partially_parsed: lowering.has_parse_errors,
+        spec: Arc::new(spec.clone().into()),
         invalid_settings: invalid,
         misread_options: misread,
+        ..Deployment::new(NodeKind::Memcached, name.clone(), target, version.span)
     })
 }
 

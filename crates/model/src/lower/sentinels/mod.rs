@@ -16,7 +16,7 @@ use super::{Lowering, derived, sentinel_setting};
 use crate::origin::Derivation;
 use crate::settings::Settings;
 use crate::spec::{ConfigTable, SentinelsSpec};
-use crate::topology::{Deployment, Host, Login, Sentinel, SentinelSet, Tls, Topology, User};
+use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, User, sentinels_dir};
 use crate::users::sentinel_users;
 
 const DEFAULT_PORT: u16 = 26379;
@@ -25,15 +25,15 @@ const DEFAULT_PORT: u16 = 26379;
 pub(super) fn lower_sentinel_sets(
     lowering: &mut Lowering<'_>,
     deployments: &mut [Deployment],
-) -> Vec<SentinelSet> {
+) -> Vec<Deployment> {
     let spec = lowering.spec;
-    let mut sets: Vec<SentinelSet> = spec
+    let mut sets: Vec<Deployment> = spec
         .sentinels
         .iter()
         .filter_map(|(name, record)| {
             let set = lower_sentinel_set(lowering, name, &record.value, deployments)?;
             monitored_by(deployments, &name.value).for_each(|monitored| {
-                lower_monitor_settings(lowering, &set, monitored);
+                lower_monitor_settings(lowering, &set, &record.value, monitored);
             });
             Some(set)
         })
@@ -58,7 +58,7 @@ fn lower_sentinel_set(
     name: &Spanned<String>,
     spec: &SentinelsSpec,
     deployments: &[Deployment],
-) -> Option<SentinelSet> {
+) -> Option<Deployment> {
     if spec.hosts.is_none() {
         lowering.report_missing_hosts("sentinels", name);
     }
@@ -134,25 +134,27 @@ fn lower_sentinel_set(
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
     invalid.extend(global.invalid_settings);
-    if lowering.auth_unreadable(name, spec) {
+    let auth = spec.auth.as_ref().and_then(login);
+    if lowering.auth_unreadable(name, spec) || (spec.auth.is_some() && auth.is_none()) {
         invalid.insert("auth".to_owned());
     }
-    let dir = SentinelSet::dir_name(name);
-    Some(SentinelSet {
-        name: name.clone(),
+    let dir = sentinels_dir(name);
+    Some(Deployment {
         service: service(engine, &dir, spec.service.as_ref(), spec.install_dir.as_ref()),
-        version_span: version.span,
         shared_settings: Arc::new(shared.settings),
         global_directives: global.settings,
         global_overrides,
         nodes,
-        auth: spec.auth.as_ref().and_then(login),
+        engine_span: spec.engine.map(|engine| engine.span),
+        auth,
         observer,
         users,
         tls,
-        spec: Arc::new(spec.clone()),
+        spec: Arc::new(spec.clone().into()),
         invalid_settings: invalid,
-        target,
+        all_nodes_resolved: all_hosts_resolved,
+        spec_partially_parsed: lowering.has_parse_errors,
+        ..Deployment::new(NodeKind::Sentinel, name.clone(), target, version.span)
     })
 }
 
@@ -287,7 +289,7 @@ fn lower_sentinel(
     node_context: &SentinelSetContext<'_>,
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
-) -> (Sentinel, Settings) {
+) -> (Node, Settings) {
     let SentinelSetContext {
         spec,
         name,
@@ -335,7 +337,7 @@ fn lower_sentinel(
         derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
         derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
     }
-    let node = Sentinel {
+    let node = Node {
         id: bare.id.clone(),
         host: bare.host,
         span: bare.span,
@@ -382,7 +384,12 @@ fn data_dir(
 
 /// Lowers the settings in a deployment's `sentinel` table. They are validated against the version of the sentinels, not
 /// that of the deployment.
-fn lower_monitor_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &mut Deployment) {
+fn lower_monitor_settings(
+    lowering: &mut Lowering<'_>,
+    set: &Deployment,
+    set_spec: &SentinelsSpec,
+    deployment: &mut Deployment,
+) {
     let spec = Arc::clone(&deployment.spec);
     let Some(table) = &spec.sentinel else { return };
     let context = ConfigContext {
@@ -396,7 +403,7 @@ fn lower_monitor_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deploy
     merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);
     for name in ["auth-user", "auth-pass"] {
         let forced = merged.forced_settings.iter().any(|other| other == name);
-        if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set.spec.auth, forced) {
+        if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set_spec.auth, forced) {
             let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);
             lowering.diagnostics.push(
                 Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)

@@ -24,7 +24,7 @@ fn model(version: &str, set: &str, monitor: &str) -> Model {
 fn sentinels_announce_the_address_of_their_host_by_default() {
     let announced = |set: &str| {
         let model = model("7.2", set, "");
-        let set = &model.sentinels[0];
+        let set = model.sentinel_sets().next().unwrap();
         set.nodes.iter().flat_map(|node| lines(set.global_directives_for(node))).collect::<Vec<_>>()
     };
     assert_eq!(announced(""), ["announce-ip 10.0.0.1", "announce-ip 10.0.0.2"]);
@@ -45,7 +45,7 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
     let set = "[sentinels.main.config]\nloglevel = \"verbose\"\ndeny-scripts-reconfig = true\n\
                sentinel-pass = { env = \"P\" }\n[sentinels.main.nodes.b.config]\nannounce-ip = \"1.2.3.4\"";
     let model = model("7.0", set, "");
-    let set = &model.sentinels[0];
+    let set = model.sentinel_sets().next().unwrap();
     assert_eq!(
         set.nodes.iter().map(|node| (node.id.0.as_str(), node.port)).collect::<Vec<_>>(),
         [("a", 26379), ("b", 26379)]
@@ -99,13 +99,13 @@ fn each_mistake_is_reported_once() {
 fn host_names_need_resolve_hostnames() {
     let with_hostname =
         |version, set| lower_spec(&spec(version, set, "").replace("10.0.0.1", "cache-a.example"), &[]);
-    let set = with_hostname("7.0", "").model.unwrap().sentinels.remove(0);
+    let set = with_hostname("7.0", "").model.unwrap().deployments.pop().unwrap();
     assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
     assert_eq!(explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
     let old = with_hostname("6.0", "");
     assert!(old.diagnostics.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
-    assert!(old.model.unwrap().sentinels[0].global_directives.is_empty());
+    assert!(old.model.unwrap().sentinel_set("main").unwrap().global_directives.is_empty());
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn an_observer_creates_an_acl_file() {
     let observer = "observer = { user = \"o\", password = { env = \"O\" } }";
     let users_and_has_aclfile = |version: &str, rest: &str| {
         let model = model(version, &format!("{observer}\n{rest}"), "");
-        let set = model.sentinels[0].clone();
+        let set = model.sentinel_sets().next().unwrap().clone();
         let users: Vec<_> =
             set.users.iter().map(|user| (user.name.value.clone(), user.passwords.len())).collect();
         let file = set.setting(&set.nodes[0], "aclfile").is_some();

@@ -17,7 +17,7 @@ use crate::spec::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 record! {
     /// Servers of one engine and version that belong together.
     "a deployment"
-    pub struct RedisSpec {
+    pub struct DeploymentSpec {
         /// The version: a minor (`"7.2"`, any patch of it) or a patch (`"7.2.6"`).
         version: required VersionRange,
         /// How its nodes work together.

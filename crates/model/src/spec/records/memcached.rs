@@ -4,6 +4,7 @@ use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::VersionRange;
 
 use super::common::{BuildSpec, ConfigTable, Lint, NodeSpec, Purpose};
+use super::deployment::DeploymentSpec;
 use super::platform::{ContainerSpec, Platform};
 use super::service::ServiceSpec;
 use crate::spec::decode::record;
@@ -46,5 +47,27 @@ record! {
         nodes: NodeSpec,
         /// Lint levels for this deployment, by rule name. They override the spec's.
         lints: Lint,
+    }
+}
+
+impl From<MemcachedSpec> for DeploymentSpec {
+    fn from(spec: MemcachedSpec) -> Self {
+        DeploymentSpec {
+            version: spec.version,
+            platform: spec.platform,
+            hosts: spec.hosts,
+            count: spec.count,
+            port: spec.port,
+            build: spec.build,
+            install_dir: spec.install_dir,
+            service: spec.service,
+            container: spec.container,
+            purpose: spec.purpose,
+            profiles: spec.profiles,
+            config: spec.config,
+            nodes: spec.nodes,
+            lints: spec.lints,
+            ..DeploymentSpec::default()
+        }
     }
 }

@@ -24,8 +24,8 @@ pub use self::common::{
     BuildSpec, CredentialsSpec, Disk, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
     Purpose, Survives, TlsSpec,
 };
+pub use self::deployment::{DeploymentSpec, MonitorSpec, PinSpec, Replicas, TopologyKind, UserSpec};
 pub(crate) use self::deployment::{LibraryName, PinRole};
-pub use self::deployment::{MonitorSpec, PinSpec, RedisSpec, Replicas, TopologyKind, UserSpec};
 pub use self::facts::FactsSpec;
 pub use self::integrations::McpSpec;
 pub use self::keyspace::{DataType, Strategy};

@@ -4,7 +4,7 @@ use cachewright_diagnostic::Spanned;
 
 use super::artifact::ArtifactSpec;
 use super::common::{HostSpec, Lint, ProfileSpec};
-use super::deployment::RedisSpec;
+use super::deployment::DeploymentSpec;
 use super::integrations::IntegrationsSpec;
 use super::keyspace::KeyspaceSpec;
 use super::memcached::MemcachedSpec;
@@ -42,9 +42,9 @@ record! {
         /// Sets of sentinels, by name.
         sentinels: SentinelsSpec,
         /// Deployments of Redis, by name.
-        redis: RedisSpec,
+        redis: DeploymentSpec,
         /// Deployments of Valkey, by name.
-        valkey: RedisSpec,
+        valkey: DeploymentSpec,
         /// Deployments of memcached, by name.
         memcached: MemcachedSpec,
         /// What the deployments store, by name.

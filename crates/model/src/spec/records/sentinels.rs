@@ -4,6 +4,7 @@ use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::{Engine, VersionRange};
 
 use super::common::{BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, TlsSpec};
+use super::deployment::DeploymentSpec;
 use super::platform::{ContainerSpec, Platform};
 use super::service::ServiceSpec;
 use crate::spec::decode::{choice, record};
@@ -53,6 +54,30 @@ record! {
         nodes: NodeSpec,
         /// Lint levels for this set, by rule name. They override the spec's.
         lints: Lint,
+    }
+}
+
+impl From<SentinelsSpec> for DeploymentSpec {
+    /// Keeps the keys that all deployments have. `engine` and `auth` are only for sentinels.
+    fn from(spec: SentinelsSpec) -> Self {
+        DeploymentSpec {
+            version: spec.version,
+            platform: spec.platform,
+            hosts: spec.hosts,
+            count: spec.count,
+            port: spec.port,
+            observer: spec.observer,
+            tls: spec.tls,
+            build: spec.build,
+            data_dir: spec.data_dir,
+            install_dir: spec.install_dir,
+            service: spec.service,
+            container: spec.container,
+            config: spec.config,
+            nodes: spec.nodes,
+            lints: spec.lints,
+            ..DeploymentSpec::default()
+        }
     }
 }
 

@@ -71,7 +71,7 @@ fn clients_are_accepted_as_declared() {
             &(standalone_keys(4) + &spec.tls_table(&format!(", port = {}", port + 5))),
         );
         let fleet = spec.render();
-        for deployment in &fleet.model.deployments {
+        for deployment in fleet.model.servers() {
             let instance = start(&fleet, server, deployment);
             let (tls_port, served) = match deployment.name.value.as_str() {
                 "beside" => (port + 5, [true, false, false]),
