@@ -295,7 +295,7 @@ impl Lowering<'_> {
             }
         }
         for set in spec.sentinels.entries() {
-            let dir = set.dir_name();
+            let dir = sentinels_dir(&set.name);
             for name in names.iter().filter(|name| name.value == dir) {
                 let title = format!("`{dir}` is the folder of the sentinels `{}`", set.name.value);
                 self.diagnostics.push(

@@ -1,7 +1,5 @@
 //! Checks the goals of placement on all small clusters and on random larger ones.
 
-use std::collections::BTreeSet;
-
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::{Build, Engine, Modules, Target, VersionRange};
 use proptest::prelude::*;
@@ -10,7 +8,7 @@ use super::*;
 use crate::placement::report::pins_table;
 use crate::spec::{HostSpec, Spec};
 use crate::testing::decode_spec;
-use crate::{Deployment, Host, Node, NodeId, Settings, Shard, ShardId, Topology};
+use crate::{Deployment, Host, Node, NodeId, NodeKind, Settings, Shard, ShardId, Topology};
 
 /// A machine and a zone for each host; hosts may be listed again.
 #[derive(Debug, Clone)]
@@ -509,23 +507,14 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         slots: shard.slots.clone(),
     };
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
+    let target = Target::new(Engine::Redis, VersionRange::minor(7, 2), build);
     let deployment = Deployment {
-        managed: None,
-        name: Spanned::new("c".to_owned(), span),
-        service: crate::Service::package_defaults(Engine::Redis, "c"),
-        target: Target::new(Engine::Redis, VersionRange::minor(7, 2), build),
-        version_span: span,
         topology: Topology::Cluster { shards: placement.shards.iter().map(shard).collect() },
-        shared_settings: std::sync::Arc::default(),
+
         nodes: placement.nodes.iter().map(node).collect(),
-        all_nodes_resolved: true,
-        spec_partially_parsed: false,
-        users: Vec::new(),
-        replication: None,
-        observer: None,
-        tls: None,
+
         spec: std::sync::Arc::new(record.value.clone()),
-        invalid_settings: BTreeSet::new(),
+        ..Deployment::new(NodeKind::Server, Spanned::new("c".to_owned(), span), target, span)
     };
     (fleet.names.iter().zip(&fleet.addresses).map(host).collect(), deployment)
 }
