@@ -7,7 +7,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, quoted_list};
 use cachewright_lint::Compiled;
 use cachewright_lint::fix::{FixOutcome, diagnostic_key, is_template};
 use cachewright_model::spec::parse::root_key_occurrences;
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Deployment, Topology};
 use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
 
 use crate::diff::UpgradeDiagnostics;

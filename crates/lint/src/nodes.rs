@@ -80,7 +80,7 @@ pub(super) fn replica_sets(deployment: &Deployment) -> Vec<Vec<EffectiveConfig<'
     match &deployment.topology {
         Topology::Standalone => deployment.configs().map(|server| vec![server]).collect(),
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            let others = (0..servers.nodes.len()).filter(|index| index != primary);
+            let others = (0..deployment.nodes.len()).filter(|index| index != primary);
             vec![std::iter::once(*primary).chain(others).filter_map(|index| server(&index)).collect()]
         }
         Topology::Cluster { shards } => {

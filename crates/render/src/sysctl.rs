@@ -15,7 +15,6 @@ use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
 use super::memcached::option_value;
 use super::renderer::{FileLocation, Renderer};
-use super::sentinel_conf;
 use super::unit::number_setting;
 
 const FILE: &str = "sysctl.conf";

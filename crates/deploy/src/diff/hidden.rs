@@ -22,7 +22,7 @@ pub(super) fn add_unreported_changes(
     let (before, after) = (old_node.deployment, new_node.deployment);
     match (before.kind, after.kind) {
         (NodeKind::Server, NodeKind::Server) => {
-            compare_password_references(&before.users, &after.users, changes)
+            compare_password_references(&before.users, &after.users, changes);
         }
         (NodeKind::Sentinel, NodeKind::Sentinel) => {
             compare_password_references(&before.users, &after.users, changes);

@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let is_set =
             |name: &str| servers.nodes.iter().any(|node| servers.config_for(node).setting(name).is_some());
         diagnostics.extend(
-            check_version(model, servers.target, servers.version_span, is_set)
+            check_version(model, &servers.target, servers.version_span, is_set)
                 .map(|diagnostic| diagnostic.owned_by(servers.owner())),
         );
     }

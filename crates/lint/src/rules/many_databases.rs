@@ -59,7 +59,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Whether this rule reports the directive `name` when it is set to `number`. Lets other rules avoid a duplicate.
 pub(super) fn reports_database_count(servers: &Deployment, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
-    let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
+    let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), &servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
     let threshold = limits(servers).into_iter().find(|limit| limit.name == name).map(|limit| limit.threshold);
     !ignored && effective == Value::Integer(number) && threshold.is_some_and(|threshold| number >= threshold)

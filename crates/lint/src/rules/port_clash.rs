@@ -46,7 +46,7 @@ enum PortUse {
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut claims: Vec<PortClaim<'_>> = Vec::new();
     for servers in model.servers_and_sentinels() {
-        for node in servers.nodes {
+        for node in &servers.nodes {
             claims.extend(server_claims(model, servers, node));
         }
     }

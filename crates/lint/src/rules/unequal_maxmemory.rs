@@ -43,7 +43,7 @@ fn smaller_replicas<'m>(deployment: &'m Deployment, shard: &[&'m Node]) -> Vec<(
 
 fn diagnostic<'m>(deployment: &'m Deployment, primary: &'m Node, replica: &'m Node) -> Diagnostic {
     let name = &deployment.name.value;
-    let limit = |node: &'m Node| match servers.config_for(node).bytes("maxmemory") {
+    let limit = |node: &'m Node| match deployment.config_for(node).bytes("maxmemory") {
         Some(0) | None => "no limit".to_owned(),
         Some(bytes) => format_size_rounded(bytes),
     };

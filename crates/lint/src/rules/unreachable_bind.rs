@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{Deployment, HostId, Model, Node, Origin, SettingValue, Topology};
+use cachewright_model::{Deployment, HostId, Model, Node, Origin, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 

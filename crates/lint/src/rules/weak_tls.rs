@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_servers(servers: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<(&str, Span)> = Vec::new();
-    for node in servers.nodes {
+    for node in &servers.nodes {
         for (name, weak) in
             [("tls-protocols", weak_protocols as fn(&str) -> Vec<String>), ("tls-ciphers", weak_ciphers)]
         {

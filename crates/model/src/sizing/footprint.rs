@@ -443,7 +443,7 @@ impl<'m> Estimator<'m> {
 
     /// Whether a replica buffers new writes itself while it loads a snapshot.
     fn uses_dual_channel_sync(&self, node: &'m Node) -> bool {
-        uses_dual_channel_sync(&self.servers, node)
+        uses_dual_channel_sync(self.servers, node)
     }
 
     fn replica_output_hard_limit(&self, node: &'m Node) -> Option<u64> {

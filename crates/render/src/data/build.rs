@@ -9,7 +9,6 @@ use cachewright_model::{
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::Value;
 
-use super::super::sentinel_conf;
 use super::super::server_conf::is_server_managed;
 use super::{DeploymentData, HostData, NodeData, SharedValue, TlsData, WatchData};
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use cachewright_lint::compile;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Date, MemoryFiles, Platform, SecretRef, is_name};
-use cachewright_model::{Deployment, Property, UnknownScope};
+use cachewright_model::{Deployment, Model, Property, UnknownScope};
 
 use super::{Note, Severity, format, notes};
 use crate::{Stack, set_path};
@@ -69,7 +69,7 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
     notes.extend(notes::from_check(&compiled));
     notes.sort();
     notes.dedup();
-    let passwords = compiled.model.iter().flat_map(|model| model.servers()).flat_map(Deployment::passwords);
+    let passwords = compiled.model.iter().flat_map(Model::servers).flat_map(Deployment::passwords);
     let variables = passwords.map(|(SecretRef::Env(name) | SecretRef::File(name))| name.clone()).collect();
     let comments: String =
         notes.iter().flat_map(|note| ["# ".to_owned(), note.to_string(), "\n".to_owned()]).collect();
