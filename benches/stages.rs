@@ -12,7 +12,8 @@ use std::path::Path;
 use cachewright_diagnostic::Diagnostics;
 use cachewright_model::spec::FileReader;
 use cachewright_model::{Checked, spec};
-use cachewright_render::{RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::RenderOptions;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
 

@@ -32,7 +32,8 @@ pub use {
     },
     cachewright_lint::Compiled,
     cachewright_model::{Checked, Model},
-    cachewright_render::{Artifact, Layout, RenderError, RenderOptions, render_all},
+    cachewright_platforms::render_all,
+    cachewright_render::{Artifact, Layout, RenderError, RenderOptions},
 };
 
 /// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
@@ -42,6 +43,6 @@ pub use {
 pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
     let input = Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
     let mut compiled = input.compile(cli::clock::today());
-    compiled.check_custom_templates();
+    compiled.check_rendering();
     compiled
 }

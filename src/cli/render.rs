@@ -7,7 +7,8 @@ use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_lint::silence::allow_lints;
 use cachewright_lint::{Compiled, template_diagnostics};
 use cachewright_model::{Model, SecretSource};
-use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, render_all, render_file, tree};
+use cachewright_platforms::{render_all, render_file};
+use cachewright_render::{Artifact, Layout, RenderError, RenderOptions, tree};
 use cachewright_scan::files::LocalSecrets;
 
 use super::args::{AllowArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs};

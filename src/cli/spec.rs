@@ -7,7 +7,8 @@ use cachewright_diagnostic::Rule;
 use cachewright_lint::Compiled;
 use cachewright_lint::silence::allow_lints;
 use cachewright_model::{Checked, Model};
-use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{Artifact, RenderOptions};
 use cachewright_scan::files::{LocalSecrets, SecretsFileError};
 use cachewright_scan::input::Input;
 

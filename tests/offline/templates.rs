@@ -345,7 +345,8 @@ fn nodes_of_a_cluster_know_their_shard() {
 
 #[test]
 fn rendering_one_artifact_matches_a_full_render() {
-    use cachewright_render::{RenderOptions, render_all, render_file};
+    use cachewright_platforms::{render_all, render_file};
+    use cachewright_render::RenderOptions;
 
     let spec = format!(
         "{}[artifacts.b]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"sessions/all\"\n\

@@ -8,7 +8,8 @@ use cachewright_diagnostic::{
 };
 use cachewright_model::spec::{Date, FileReader, Layers, Spec, secrets};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
-use cachewright_render::{RenderError, RenderOptions, check_templates, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{RenderError, RenderOptions, check_templates};
 use cachewright_servers::catalog::Release;
 
 use crate::{apply_lints, passwords, silence};
@@ -73,17 +74,15 @@ impl Compiled {
             || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
     }
 
-    /// Renders custom templates in memory, without secrets, and adds their errors to the diagnostics.
-    pub fn check_custom_templates(&mut self) {
-        if self.model.as_ref().is_none_or(|model| model.templates.is_empty()) {
-            return;
-        }
+    /// Renders all files in memory, without secrets, and adds the errors to the diagnostics. So what passes `check`
+    /// also renders.
+    pub fn check_rendering(&mut self) {
         let Some(checked) = self.checked_model() else { return };
         let Err(errors) = render_all(&checked, &RenderOptions::default()) else {
             return;
         };
         let mut diagnostics = std::mem::take(&mut self.diagnostics);
-        diagnostics.append(template_diagnostics(&errors));
+        diagnostics.extend(errors.iter().map(|error| error.to_diagnostic(&checked)));
         self.diagnostics = merge_duplicates(diagnostics);
     }
 
@@ -187,7 +186,8 @@ pub fn compile_layers(
 #[cfg(test)]
 mod tests {
     use cachewright_diagnostic::output::PrintOptions;
-    use cachewright_render::{RenderOptions, render_all};
+    use cachewright_platforms::render_all;
+    use cachewright_render::RenderOptions;
 
     use super::*;
     use crate::example::compile_example;

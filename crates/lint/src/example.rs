@@ -106,6 +106,6 @@ pub const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
 pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
     let files = MemoryFiles::new(&[layers, &[(SPEC_FILE_NAME, spec)]].concat());
     let mut compiled = compile(Path::new(SPEC_FILE_NAME), &files, EXAMPLE_DAY);
-    compiled.check_custom_templates();
+    compiled.check_rendering();
     compiled
 }

@@ -94,7 +94,7 @@ fn compile_edited(
 ) -> Vec<Compiled> {
     let mut compiled: Vec<_> =
         specs.iter().map(|path| compile(path, &Overlay { files, texts }, today)).collect();
-    compiled.iter_mut().for_each(Compiled::check_custom_templates);
+    compiled.iter_mut().for_each(Compiled::check_rendering);
     compiled
 }
 
@@ -380,7 +380,7 @@ mod tests {
         let apply = |files: &MemoryFiles| {
             let compiled = specs.iter().map(|path| {
                 let mut compiled = compile(path, files, EXAMPLE_DAY);
-                compiled.check_custom_templates();
+                compiled.check_rendering();
                 compiled
             });
             apply_fixes(&specs, compiled.collect(), files, EXAMPLE_DAY)

@@ -66,7 +66,7 @@
 //! - A rule that compares one setting with a fixed value fills in a `Threshold`.
 //! - A rule about containers or units uses `HostedServer`. A new fact for it goes into `cachewright_model::runtime`, and
 //!   the observed symptom into `tests/servers/containers/symptoms.toml`.
-//! - What a platform cannot do belongs in `rules/unsupported_on_platform/`.
+//! - What a platform cannot do belongs in its directory of `cachewright-platforms`.
 //! - A rule that an earlier stage also reports is declared in `cachewright_diagnostic::builtin`.
 
 mod access;

@@ -15,12 +15,12 @@ const MANAGED_TOPOLOGY: [&str; 3] =
 pub(super) fn applies(model: &Model, diagnostic: &Diagnostic) -> bool {
     let rule = diagnostic.rule;
     match owner_platform(model, diagnostic) {
-        None | Some(Platform::Hosts) => true,
-        Some(Platform::Compose | Platform::Kubernetes) => !NOT_IN_CONTAINERS.contains(&rule.name),
-        Some(Platform::Elasticache | Platform::RedisCloud) => match rule.needs {
+        Some(platform) if platform.has_containers() => !NOT_IN_CONTAINERS.contains(&rule.name),
+        Some(platform) if platform.is_managed() => match rule.needs {
             Needs::Topology | Needs::Runtime => MANAGED_TOPOLOGY.contains(&rule.name),
             _ => !NOT_MANAGED.contains(&rule.name),
         },
+        _ => true,
     }
 }
 

@@ -1,6 +1,6 @@
 //! What to do about a node that could not be checked.
 
-use cachewright_model::spec::{Platform, SecretRef};
+use cachewright_model::spec::SecretRef;
 
 use crate::{ConnectionDetails, Error, LoginSource, PasswordSource, TlsConfigError};
 
@@ -42,12 +42,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         }
         Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
         Error::Unsupported(_) => "check it by hand; see `cachewright explain drift#what-drift-cannot-see`",
-        Error::NoEndpoint(Platform::RedisCloud) => {
-            "add it, or for `drift` set REDIS_CLOUD_API_KEY and REDIS_CLOUD_API_SECRET"
-        }
-        Error::NoEndpoint(_) => {
-            "add it, or for `drift` use `--aws`; see `cachewright explain platforms#elasticache`"
-        }
+        Error::NoEndpoint(platform) => platform.advice().without_endpoint.as_deref().unwrap_or("add it"),
         Error::Service(_) => "see `cachewright explain platforms#managed-services`",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };

@@ -5,7 +5,7 @@ use cachewright_servers::catalog;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ParameterChange, ServiceVersion};
 use cachewright_servers::catalog::{Directive, Engine, Version};
 
-use super::{Deployment, Setting, User};
+use super::{Deployment, EffectiveConfig, Setting, User};
 use crate::spec::SecretRef;
 
 #[derive(Debug, Clone)]
@@ -44,7 +44,18 @@ impl ParameterValue {
 }
 
 /// What a managed cache has besides its parameters. The names differ from those of all parameters.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr, strum::VariantArray)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    serde::Deserialize,
+    strum::EnumString,
+    strum::IntoStaticStr,
+    strum::VariantArray,
+)]
+#[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
 pub enum Property {
     Version,
@@ -115,8 +126,8 @@ impl Persistence {
     ];
 }
 
-/// The settings that Redis Cloud takes as properties of a database.
-pub(crate) const CLOUD_PROPERTIES: [&str; 4] = ["appendfsync", "appendonly", "maxmemory", "save"];
+/// The settings that become [`Property::Persistence`] and [`Property::Size`], on a service that has those.
+pub(crate) const PROPERTY_SETTINGS: [&str; 4] = ["appendfsync", "appendonly", "maxmemory", "save"];
 
 impl Managed {
     pub fn parameter(&self, name: &str) -> Option<&ParameterValue> {
@@ -129,7 +140,7 @@ impl Managed {
         let is_same =
             |value: &ParameterValue| value.directive.is_some_and(|own| own.index == directive.index);
         self.parameters.iter().any(is_same)
-            || self.persistence.is_some() && CLOUD_PROPERTIES.contains(&directive.name)
+            || self.persistence.is_some() && PROPERTY_SETTINGS.contains(&directive.name)
     }
 }
 
@@ -158,6 +169,19 @@ impl Deployment {
     /// Whether it is on an Essentials plan of Redis Cloud, which determines its size.
     pub fn is_essentials(&self) -> bool {
         self.spec.managed.as_ref().and_then(|managed| managed.essentials).is_some_and(|flag| flag.value)
+    }
+
+    /// `maxmemory` of all shards, rounded up to the API's tenths of a gigabyte. `None` if the plan determines it.
+    pub fn dataset_gigabytes(&self) -> Option<f64> {
+        if self.is_essentials() {
+            return None;
+        }
+        let bytes = EffectiveConfig::new(self, self.nodes.first()?).bytes("maxmemory")?;
+        let total = u128::from(bytes) * self.primary_count() as u128;
+        // `import` rounds up to whole megabytes for each shard, which must not add a tenth.
+        let tenths =
+            (total.saturating_sub((self.primary_count() as u128) << 20) * 10).div_ceil(1 << 30).max(1);
+        Some(f64::from(u32::try_from(tenths).unwrap_or(u32::MAX)) / 10.0)
     }
 
     /// Those of its users, or else `requirepass`.

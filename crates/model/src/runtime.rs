@@ -6,23 +6,16 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{MappedText, Span, Spanned};
 use cachewright_servers::catalog::image::Image;
 
-/// What starts a server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Platform {
-    /// Compose, or another way to run a container on one host.
-    #[default]
-    Docker,
-    /// A Dockerfile alone. Ports, mounts and limits are chosen when the image is run, so they are unknown.
-    Image,
-    Kubernetes,
-    Systemd,
-}
+use crate::spec::Platform;
 
 /// An option is `None`, and a list is empty, if the input does not set it.
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Runtime {
     pub platform: Platform,
+    /// Whether the input is a Dockerfile alone. Ports, mounts and limits are chosen when the image is run, so they are
+    /// unknown.
+    pub is_image_only: bool,
     /// `None` for a custom image or a unit.
     pub image: Option<Spanned<&'static Image>>,
     /// The variable that takes options, if the image's own script starts the server.
@@ -82,16 +75,21 @@ pub struct Runtime {
 
 impl Runtime {
     /// A pod that is declared somewhere else.
-    pub fn managed() -> Self {
-        Runtime { platform: Platform::Kubernetes, is_managed: true, ..Runtime::default() }
+    pub fn managed(platform: Platform) -> Self {
+        Runtime { platform, is_managed: true, ..Runtime::default() }
     }
 
     pub fn is_container(&self) -> bool {
-        self.platform != Platform::Systemd
+        self.platform.has_containers()
+    }
+
+    /// Whether it is a container that the input runs on one machine, as a Compose service is.
+    pub fn is_on_one_machine(&self) -> bool {
+        self.platform.is_one_machine() && !self.is_image_only
     }
 
     pub fn has_known_mounts(&self) -> bool {
-        self.platform != Platform::Image && !self.is_managed
+        !self.is_image_only && !self.is_managed
     }
 
     /// Whether no other program shares its ports and its loopback interface.

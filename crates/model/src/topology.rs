@@ -329,7 +329,7 @@ impl Deployment {
     }
 
     pub fn platform(&self) -> Platform {
-        self.spec.platform.map_or(Platform::Hosts, |platform| platform.value)
+        self.spec.platform.map_or_else(Platform::default, |platform| platform.value)
     }
 
     /// The user that the scripts in its containers log in as, and the password. `None` if no user fits.

@@ -30,10 +30,10 @@ impl Artifact {
     }
 }
 
-pub(super) const WORLD_READABLE_MODE: u32 = 0o644;
+pub const WORLD_READABLE_MODE: u32 = 0o644;
 pub(super) const GROUP_READABLE_MODE: u32 = 0o640;
 pub(super) const PRIVATE_MODE: u32 = 0o600;
-pub(super) const SCRIPT_MODE: u32 = 0o755;
+pub const SCRIPT_MODE: u32 = 0o755;
 
 /// What to do if the file already exists on the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

@@ -49,7 +49,7 @@ pub struct MeetAddress {
 }
 
 impl MeetAddress {
-    pub(super) fn bus(&self) -> u16 {
+    pub fn bus(&self) -> u16 {
         self.bus_port.unwrap_or(self.port.saturating_add(BUS_PORT_OFFSET))
     }
 }

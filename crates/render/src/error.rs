@@ -1,6 +1,6 @@
-use cachewright_diagnostic::Diagnostic;
-use cachewright_model::NodeId;
+use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_model::spec::SecretRef;
+use cachewright_model::{Model, NodeId};
 use cachewright_servers::text::Unrepresentable;
 
 use super::artifact::SecretLocation;
@@ -25,6 +25,30 @@ impl RenderError {
             RenderErrorKind::Custom(diagnostic) => Some(diagnostic),
             _ => None,
         }
+    }
+
+    /// The error as a finding of `check`. It points at the setting that it is about, or else at its deployment.
+    pub fn to_diagnostic(&self, model: &Model) -> Diagnostic {
+        if let Some(diagnostic) = self.diagnostic() {
+            return diagnostic.clone().owned_by(&self.deployment);
+        }
+        let (rule, subject) = match &self.kind {
+            RenderErrorKind::Unrepresentable { what, .. } => (builtin::UNREPRESENTABLE, Some(what)),
+            RenderErrorKind::LiteralSecret { directive } => (builtin::LITERAL_SECRET, Some(directive)),
+            RenderErrorKind::NameConflict { .. }
+            | RenderErrorKind::DuplicatePath
+            | RenderErrorKind::ParentIsFile { .. }
+            | RenderErrorKind::HostDirConflict { .. } => (builtin::DUPLICATE_NAME, None),
+            _ => (builtin::UNREPRESENTABLE, None),
+        };
+        let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == self.deployment);
+        let setting = deployment.zip(subject).and_then(|(deployment, name)| {
+            let mut nodes = deployment.nodes.iter().filter(|node| self.node.iter().all(|id| *id == node.id));
+            nodes.find_map(|node| deployment.setting(node, name))?.origin.span()
+        });
+        // A file of the whole spec has no place of its own.
+        let name = deployment.or(model.deployments.first()).map(|deployment| deployment.name.span);
+        Diagnostic::new(rule, setting.or(name).unwrap_or_default(), format!("cannot render {self}"))
     }
 }
 
@@ -63,7 +87,7 @@ pub enum RenderErrorKind {
 
 impl RenderErrorKind {
     /// For values that are not secrets.
-    pub(super) fn unrepresentable(what: impl Into<String>, cause: Unrepresentable) -> Self {
+    pub fn unrepresentable(what: impl Into<String>, cause: Unrepresentable) -> Self {
         RenderErrorKind::Unrepresentable { what: what.into(), secret: None, cause }
     }
 }

@@ -42,7 +42,8 @@ struct ManifestEntry<'a> {
     secrets: &'a [SecretSlot],
 }
 
-pub(super) fn render(model: &Model, files: &[Artifact]) -> Artifact {
+/// The manifest that lists `files`.
+pub fn render_manifest(model: &Model, files: &[Artifact]) -> Artifact {
     // Every node has a copy of the same long start script.
     let mut checksums: BTreeMap<&[u8], String> = BTreeMap::new();
     let files = files.iter().map(|file| ManifestEntry {

@@ -1,111 +1,36 @@
-//! Renders the command line of memcached, and the files that contain it.
+//! Renders the command line of memcached.
 
-use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{Deployment, Node};
 use cachewright_servers::catalog::memcached as catalog;
 use cachewright_servers::catalog::memcached::{OptionSyntax, OptionValue};
 use cachewright_servers::text::argv::{write_lines, write_option, write_sub_options};
-use cachewright_servers::text::memcached_conf::write_line;
-use serde::Serialize;
 
 use super::artifact::{InstallPolicy, WORLD_READABLE_MODE};
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
-use super::{memcached_unit, sysconfig};
 
-/// The context of `memcached.conf.j2`.
-#[derive(Debug, Clone, Serialize)]
-struct MemcachedConfContext<'a> {
-    spec: &'a str,
-    deployment: &'a str,
-    node: &'a str,
-    /// The options, one per line, newline-terminated.
-    options: &'a str,
-    /// Whether the options set `user`. Debian's unit needs one, so otherwise the template adds it.
-    has_user: bool,
-}
-
-/// Adds the files of every server of a deployment.
+/// Adds memcached.argv for every server of a deployment.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    let dir = deployment.name.value.as_str();
-    let (spec, name) = (comment_text(&renderer.model.name), comment_text(dir));
     for node in &deployment.nodes {
-        let conf = FileLocation { dir, node: Some(&node.id), file: "memcached.conf" };
-        let argv = FileLocation { file: "memcached.argv", ..conf };
-        let args = match arguments(node) {
-            Ok(args) => args,
-            Err(error) => {
-                renderer.add_error(argv, error);
-                continue;
-            }
-        };
-        match write_lines(&args) {
-            Ok(text) => {
-                renderer.add(
-                    argv,
-                    InstallPolicy::Replace,
-                    WORLD_READABLE_MODE,
-                    text.into_bytes(),
-                    Vec::new(),
-                );
-            }
-            Err(cause) => renderer.add_error(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
-        }
-        if deployment.platform().has_containers() {
-            continue;
-        }
-        let text = debian_lines(&args).and_then(|options| {
-            let data = MemcachedConfContext {
-                spec: &spec,
-                deployment: &name,
-                node: &comment_text(&node.id.0),
-                options: &options,
-                has_user: node.overrides.get("user").is_some(),
-            };
-            renderer.templates.render("memcached.conf.j2", data)
+        let location = FileLocation { dir: &deployment.name, node: Some(&node.id), file: "memcached.argv" };
+        let text = arguments(node).and_then(|args| {
+            write_lines(&args).map_err(|cause| RenderErrorKind::unrepresentable("the arguments", cause))
         });
         match text {
-            Ok(text) => {
-                renderer.add(
-                    conf,
-                    InstallPolicy::Replace,
-                    WORLD_READABLE_MODE,
-                    text.into_bytes(),
-                    Vec::new(),
-                );
-            }
-            Err(error) => renderer.add_error(conf, error),
-        }
-        let unit = memcached_unit::file_name(deployment, node);
-        let others = [
-            (unit.as_str(), memcached_unit::render_unit(renderer, deployment, node, &args)),
-            ("memcached.sysconfig", sysconfig::render_sysconfig(renderer, deployment, node, &args)),
-        ];
-        for (file, text) in others {
-            let location = FileLocation { file, ..conf };
-            match text {
-                Ok(text) => {
-                    renderer.add(
-                        location,
-                        InstallPolicy::Replace,
-                        WORLD_READABLE_MODE,
-                        text.into_bytes(),
-                        Vec::new(),
-                    );
-                }
-                Err(error) => renderer.add_error(location, error),
-            }
+            Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
+            Err(error) => renderer.add_error(location, error),
         }
     }
 }
 
-pub(super) fn option_value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
+/// `None` if the option is not set, or has no value.
+pub fn option_value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
     node.overrides.get(name)?.first_arg()
 }
 
 /// The command line: one argument per option, sorted by name. Extended (`-o`) options share one argument, which
 /// comes last.
-pub(super) fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
+pub fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     let mut options: Vec<_> =
         node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
     options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));
@@ -146,20 +71,4 @@ fn is_counter(option: &catalog::MemcachedOption) -> bool {
 
 fn long_option(long: &str, value: Option<&str>) -> Result<String, RenderErrorKind> {
     write_option(long, value).map_err(|cause| RenderErrorKind::unrepresentable(long, cause))
-}
-
-/// The options as Debian's memcached.conf has them, one option per line.
-fn debian_lines(args: &[String]) -> Result<String, RenderErrorKind> {
-    let mut text = String::new();
-    for arg in args {
-        let line = write_line(std::slice::from_ref(arg))
-            .map_err(|cause| RenderErrorKind::unrepresentable(option_name(arg), cause))?;
-        text.push_str(&line);
-        text.push('\n');
-    }
-    Ok(text)
-}
-
-fn option_name(arg: &str) -> &str {
-    arg.split('=').next().unwrap_or(arg).trim_start_matches('-')
 }

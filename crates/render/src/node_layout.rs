@@ -7,10 +7,10 @@ use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, Service, Sett
 use cachewright_servers::catalog::memcached;
 
 use super::bytes::sha256_hex;
+use super::node_dirs::node_dirs;
+use super::sentinel_conf;
 use super::server_conf::conf_file_name;
-use super::unit::{number_setting, unit_dirs, unit_name};
 use super::unit_dirs::normalize;
-use super::{memcached_unit, sentinel_conf};
 
 /// The settings that name a file which must exist at start.
 const FILE_SETTINGS: [&str; 11] = [
@@ -52,11 +52,7 @@ impl NodeLayout {
             NodeKind::Sentinel => (format!("{engine}-sentinel"), sentinel_conf::FILE_NAME),
             NodeKind::Memcached => (engine.to_string(), "memcached.argv"),
         };
-        let dirs = if node.deployment.is_memcached() {
-            memcached_unit::unit_dirs(node.deployment, node.node)
-        } else {
-            unit_dirs(model, node)
-        };
+        let dirs = node_dirs(model, node);
         let path = |name| match config {
             Some(config) => config.text(name),
             None => node.node().overrides.get(name)?.first_arg(),
@@ -131,8 +127,25 @@ pub(super) fn logs_to_standard_stream(config: &EffectiveConfig<'_>) -> bool {
     matches!(config.text("logfile"), Some("/dev/stdout" | "/dev/stderr" | "/proc/self/fd/1" | "/dev/fd/1"))
 }
 
-/// The value of `X-Cachewright=` in a unit, by which `apply` recognizes it after the node has left the spec.
-pub(super) fn unit_label(model: &Model, node: &AnyNode<'_>) -> String {
-    let ports: Vec<String> = node.ports().iter().map(u16::to_string).collect();
-    format!("{} {} {} {}", model.name, node.group_dir(), node.id(), ports.join(" "))
+/// The port makes the name unique on its host.
+fn unit_name(kind: &str, name: &str, port: u16) -> String {
+    format!("{kind}-{name}-{port}.service")
+}
+
+/// The effective value of a numeric setting.
+pub fn number_setting(server: &EffectiveConfig<'_>, name: &str) -> Option<u64> {
+    server.number(name).and_then(|number| u64::try_from(number).ok())
+}
+
+/// `Type=`. A server notifies systemd only if it is configured and built to, and then does not daemonize
+/// (`redisIsSupervised` and `main` in server.c).
+pub fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
+    let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
+    if supervised && server.deployment.target.build.systemd {
+        "notify"
+    } else if server.bool_equals("daemonize", true) {
+        "forking"
+    } else {
+        "exec"
+    }
 }

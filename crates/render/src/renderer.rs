@@ -4,18 +4,22 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
-use cachewright_model::{HostId, Model, NodeId};
+use cachewright_model::{Checked, Deployment, HostId, Model, NodeId, NodeKind};
+use serde::Serialize;
 
 use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::Bytes;
 use super::error::{RenderError, RenderErrorKind};
 use super::secret::SecretResolver;
-use super::templates::{BuiltInTemplates, CustomRenderer};
-use super::{Layout, RenderOptions, conflicts};
+use super::templates::{BuiltInTemplates, CustomRenderer, Template};
+use super::{
+    Layout, RenderOptions, artifacts, clients, conflicts, integrations, memcached, sentinel_conf,
+    server_conf, users_acl,
+};
 
 /// Collects the output while the files of a model are rendered.
-pub(super) struct Renderer<'a> {
-    pub(super) model: &'a Model,
+pub struct Renderer<'a> {
+    pub model: &'a Model,
     pub(super) templates: BuiltInTemplates,
     pub(super) custom_templates: CustomRenderer<'a>,
     pub(super) secret_resolver: SecretResolver<'a>,
@@ -35,26 +39,31 @@ struct NodeHosts<'a>(BTreeMap<(String, &'a NodeId), &'a str>);
 
 /// The parts of a file's output path.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct FileLocation<'a> {
+pub struct FileLocation<'a> {
     /// The directory of the deployment or sentinel set.
-    pub(super) dir: &'a str,
+    pub dir: &'a str,
     /// The node, for files of one node.
-    pub(super) node: Option<&'a NodeId>,
-    pub(super) file: &'a str,
+    pub node: Option<&'a NodeId>,
+    pub file: &'a str,
 }
 
 impl<'a> Renderer<'a> {
-    pub(super) fn new(model: &'a Model, options: &RenderOptions<'a>) -> Result<Self, Vec<RenderError>> {
+    /// `templates` are those of the platforms, for [`Self::render_template`].
+    pub fn new(
+        model: &'a Checked<Model>,
+        options: &RenderOptions<'a>,
+        templates: &[Template],
+    ) -> Result<Self, Vec<RenderError>> {
         let failed = |kind| {
             vec![RenderError { artifact: "*".to_owned(), deployment: String::new(), node: None, kind }]
         };
         Ok(Renderer {
             model,
-            templates: BuiltInTemplates::new().map_err(failed)?,
+            templates: BuiltInTemplates::new(templates).map_err(failed)?,
             custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
             secret_resolver: SecretResolver(options.secrets),
             secrets: SecretResolver(options.secrets),
-            platform: Platform::Hosts,
+            platform: Platform::default(),
             files: Vec::new(),
             hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
             custom_paths: Vec::new(),
@@ -62,13 +71,43 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// Sets the platform of the following files. Only those for hosts may contain secrets.
-    pub(super) fn set_platform(&mut self, platform: Platform) {
-        self.platform = platform;
-        self.secret_resolver = if platform == Platform::Hosts { self.secrets } else { SecretResolver(None) };
+    /// Adds the files that the nodes of a deployment run on, wherever they run.
+    pub fn add_node_files(&mut self, deployment: &'a Deployment) {
+        self.set_platform(deployment.platform());
+        match deployment.kind {
+            NodeKind::Server => {
+                server_conf::emit(self, deployment);
+                users_acl::emit(self, deployment);
+            }
+            NodeKind::Sentinel => {
+                sentinel_conf::emit(self, deployment);
+                users_acl::emit(self, deployment);
+            }
+            NodeKind::Memcached => memcached::emit(self, deployment),
+        }
+        self.set_platform(Platform::default());
     }
 
-    pub(super) fn files(&self) -> &[Artifact] {
+    /// Adds clients, integrations and the spec's own artifacts. `is_selected` filters deployments by their directory.
+    pub fn add_other_files(&mut self, is_selected: impl Fn(&str) -> bool) {
+        clients::emit(self);
+        integrations::emit(self);
+        artifacts::emit(self, is_selected);
+    }
+
+    /// Renders a built-in template. An error is a bug.
+    pub fn render_template(&self, name: &str, data: impl Serialize) -> Result<String, RenderErrorKind> {
+        self.templates.render(name, data)
+    }
+
+    /// Sets the platform of the following files. Only those for hosts may contain secrets.
+    fn set_platform(&mut self, platform: Platform) {
+        self.platform = platform;
+        self.secret_resolver = if platform.has_hosts() { self.secrets } else { SecretResolver(None) };
+    }
+
+    /// The files so far, in the order in which they were added.
+    pub fn files(&self) -> &[Artifact] {
         &self.files
     }
 
@@ -88,7 +127,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Adds a file. If it contains a secret, it gets mode 0600 instead of `mode`.
-    pub(super) fn add(
+    pub fn add(
         &mut self,
         location: FileLocation<'_>,
         install: InstallPolicy,
@@ -120,7 +159,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Adds a file that belongs to no deployment.
-    pub(super) fn add_global(&mut self, path: &str, mode: u32, bytes: impl Into<Bytes>) {
+    pub fn add_global(&mut self, path: &str, mode: u32, bytes: impl Into<Bytes>) {
         self.files.push(Artifact {
             path: path.to_owned(),
             bytes: bytes.into(),
@@ -133,12 +172,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Like [`Self::add_global`], but for the result of a template.
-    pub(super) fn try_add_global(
-        &mut self,
-        path: &str,
-        mode: u32,
-        rendered: Result<String, RenderErrorKind>,
-    ) {
+    pub fn try_add_global(&mut self, path: &str, mode: u32, rendered: Result<String, RenderErrorKind>) {
         match rendered {
             Ok(text) => self.add_global(path, mode, text),
             Err(kind) => self.add_global_error(path, kind),
@@ -155,7 +189,7 @@ impl<'a> Renderer<'a> {
         self.custom_paths.push((path, span));
     }
 
-    pub(super) fn add_error(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
+    pub fn add_error(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: self.path(location),
             deployment: location.dir.to_owned(),
@@ -178,7 +212,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Returns the files sorted by path, or all errors.
-    pub(super) fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
+    pub fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
         self.files.sort_by(|a, b| a.path.cmp(&b.path));
         let host_dirs = self.hosts.iter().flat_map(|hosts| hosts.0.values().copied()).collect();
         self.errors.extend(conflicts::find(&self.files, &self.custom_paths, &host_dirs));
@@ -190,7 +224,7 @@ impl<'a> NodeHosts<'a> {
     fn new(model: &'a Model) -> Self {
         let mut hosts = BTreeMap::new();
         let mut insert = |dir: &str, node: &'a NodeId, host: HostId| {
-            if model.host(host).platform == Platform::Hosts {
+            if model.host(host).platform.has_hosts() {
                 hosts.insert((dir.to_owned(), node), model.host(host).name.value.as_str());
             }
         };

@@ -13,14 +13,15 @@ use cachewright_servers::text::shell::quote;
 use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot, WORLD_READABLE_MODE};
 use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
-use super::node_layout::{NodeLayout, logs_to_standard_stream};
+use super::node_layout::{NodeLayout, logs_to_standard_stream, service_type};
 use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
-use super::unit::service_type;
 
-pub(super) const SCRIPT: &str = include_str!("../../../templates/start.sh");
+/// The text of start.sh.
+pub const SCRIPT: &str = include_str!("../../../templates/start.sh");
 
-pub(super) type Variables = Vec<(&'static str, String)>;
+/// The names of shell variables, and their unquoted values.
+pub type Variables = Vec<(&'static str, String)>;
 
 /// `slots` are the secrets that the configuration file needs.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &Node, slots: &[SecretSlot]) {
@@ -103,19 +104,20 @@ fn vars_file(
     Ok(lines.join("\n") + "\n" + &assignments(common.into_iter().chain(own))?)
 }
 
-pub(super) fn assignments(
+/// One line for each variable. Fails for a value that a shell cannot hold.
+pub fn assignments(
     variables: impl Iterator<Item = (&'static str, String)>,
 ) -> Result<String, RenderErrorKind> {
     variables.map(|(name, value)| Ok(format!("{name}={}\n", quote_for_assignment(&value)?))).collect()
 }
 
 /// Each entry is on a line of its own.
-pub(super) fn list(entries: impl IntoIterator<Item = String>) -> String {
+pub fn list(entries: impl IntoIterator<Item = String>) -> String {
     let entries: Vec<String> = entries.into_iter().collect();
     if entries.len() > 1 { format!("\n{}\n", entries.join("\n")) } else { entries.concat() }
 }
 
-pub(super) fn flag(is_set: bool) -> String {
+pub fn flag(is_set: bool) -> String {
     if is_set { "yes" } else { "" }.to_owned()
 }
 
@@ -246,7 +248,7 @@ fn port_moves<'d>(renderer: &Renderer<'_>, deployments: impl IntoIterator<Item =
 
 /// Quotes a value for a shell assignment. Even plain words get quotes, because shellcheck reads `deployment=jobs` as
 /// a forgotten `$( )`.
-pub(super) fn quote_for_assignment(value: &str) -> Result<String, RenderErrorKind> {
+pub fn quote_for_assignment(value: &str) -> Result<String, RenderErrorKind> {
     let unrepresentable = |cause: Unrepresentable| RenderErrorKind::unrepresentable(value, cause);
     let quoted = quote(value).map_err(unrepresentable)?;
     let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 /// The directory settings of a unit, each as written after the `=`.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct UnitDirs {
+pub struct UnitDirs {
     /// The data directory, if systemd can create it (`StateDirectory=`).
     state: Option<String>,
     /// Directories for sockets and the like below /run (`RuntimeDirectory=`).
@@ -82,7 +82,7 @@ pub(super) fn parent(file: &str) -> String {
 }
 
 /// Makes a path absolute, and resolves `.` and `..`. With systemd, /var/run is always a symlink to /run.
-pub(super) fn normalize(base: &str, path: &str) -> String {
+pub fn normalize(base: &str, path: &str) -> String {
     let absolute = if path.starts_with('/') { path.to_owned() } else { format!("{base}/{path}") };
     let mut parts: Vec<&str> = Vec::new();
     for part in absolute.split('/') {

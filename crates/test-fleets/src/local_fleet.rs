@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cachewright_model::{Checked, Deployment, Model, Node, SettingValue, Tls, Topology};
-use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{Artifact, RenderOptions};
 use cachewright_servers::value::Value;
 use cachewright_test_servers::files::write;
 use cachewright_test_servers::fleet::wait_for_replica;

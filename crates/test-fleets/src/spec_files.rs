@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_lint::{Compiled, compile};
 use cachewright_model::spec::{Date, FileReader};
-use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{Artifact, RenderOptions};
 use cachewright_test_servers::files;
 
 /// Early enough that no lint level has expired.

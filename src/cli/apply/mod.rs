@@ -15,8 +15,7 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::pluralize;
 use cachewright_live::select;
 use cachewright_model::AnyNode;
-use cachewright_model::spec::Platform;
-use cachewright_render::{Artifact, platform_commands};
+use cachewright_render::Artifact;
 use cachewright_servers::value::parse_duration;
 
 use self::console::Terminal;
@@ -206,7 +205,7 @@ pub(super) fn run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> Exit
 fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Result<Exit> {
     let model = &spec.model;
     let is_reachable = |node: &AnyNode<'_>| {
-        node.platform() == Platform::Hosts || job.hosts.no_ssh && node.platform().has_containers()
+        node.platform().has_hosts() || job.hosts.no_ssh && node.platform().has_containers()
     };
     let (selected, others): (Vec<_>, Vec<_>) =
         select::nodes_with_sentinels(model, job.selectors)?.into_iter().partition(is_reachable);
@@ -222,7 +221,7 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
     if others.is_empty() {
         return Ok(exit);
     }
-    output.eprint(platform_commands::render(model, &others, &rendered, spec.path()));
+    output.eprint(cachewright_platforms::commands(model, &others, &rendered, spec.path()));
     Ok(exit.most_severe(Exit::Unchecked))
 }
 

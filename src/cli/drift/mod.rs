@@ -15,7 +15,7 @@ use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_live::redis_cloud::{API_TIMEOUT, CloudClient};
 use cachewright_live::select;
 use cachewright_model::AnyNode;
-use cachewright_model::spec::Platform;
+use cachewright_platforms::{elasticache, redis_cloud};
 use cachewright_scan::input::read_stack;
 use cachewright_scan::stack_from_account;
 
@@ -146,13 +146,13 @@ fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<V
     let mut services = Vec::new();
     if !args.aws.is_empty() {
         let stack = read_stack(&args.aws, args.file_access.policy())?;
-        services.push(ServiceReport { platform: Platform::Elasticache, caches: Ok(stack) });
+        services.push(ServiceReport { platform: elasticache::platform(), caches: Ok(stack) });
     }
-    if selected.iter().any(|node| node.platform() == Platform::RedisCloud)
+    if selected.iter().any(|node| node.platform() == redis_cloud::platform())
         && let Some(client) = CloudClient::from_environment(API_TIMEOUT)?
     {
         let caches = client.account().map(|account| stack_from_account(&account));
-        services.push(ServiceReport { platform: Platform::RedisCloud, caches });
+        services.push(ServiceReport { platform: redis_cloud::platform(), caches });
     }
     Ok(services)
 }

@@ -482,7 +482,7 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
         &SpecFiles::default(),
         Date { year: 2026, month: 1, day: 1 },
     );
-    compiled.check_custom_templates();
+    compiled.check_rendering();
     let read = !compiled.diagnostics.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
     let rules: Vec<&'static Rule> = compiled.diagnostics.iter().map(|finding| finding.rule).collect();
     assert!(read && !rules.is_empty(), "{line}: {rules:?}");

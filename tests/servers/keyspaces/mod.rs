@@ -7,7 +7,8 @@ use std::process::Command;
 use std::sync::Arc;
 
 use cachewright_lint::example::compile_example;
-use cachewright_render::{RenderOptions, render_file};
+use cachewright_platforms::render_file;
+use cachewright_render::RenderOptions;
 use cachewright_test_fleets::local_fleet::{ADMIN, LocalFleet, link_replicas, start_all};
 use cachewright_test_fleets::passwords::Passwords;
 use cachewright_test_fleets::spec_files::{SpecFiles, format_diagnostics};

@@ -5,13 +5,10 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_live::ServerState;
-use cachewright_model::spec::{Platform, Survives};
+use cachewright_model::spec::Survives;
 use cachewright_model::users::evaluate_rules;
-use cachewright_model::{
-    Deployment, EffectiveConfig, Managed, Node, ParameterValue, Persistence, Property, Topology,
-};
-use cachewright_render::dataset_gigabytes;
-use cachewright_servers::catalog::Engine;
+use cachewright_model::{Deployment, EffectiveConfig, Managed, Node, ParameterValue, Property, Topology};
+use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::ParameterChange;
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::format_size_rounded;
@@ -58,71 +55,73 @@ impl<'d> Cache<'d> {
         let id = |id: Spanned<i64>| (id.value.to_string(), Some(id.span));
         let survives = spec.survives.map(|survives| survives.span);
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-        Some(match (property, deployment.platform() == Platform::RedisCloud) {
-            (Property::Version, _) => (
+        let platform = deployment.platform();
+        if !platform.has(property) {
+            return None;
+        }
+        Some(match property {
+            Property::Version => (
                 format!("{} {}", managed.version.engine, managed.version.version),
                 Some(deployment.version_span),
             ),
-            (Property::Topology, _) => (
+            Property::Topology => (
                 if is_cluster { "cluster" } else { "no cluster" }.to_owned(),
                 spec.topology.map(|topology| topology.span),
             ),
-            (Property::Replicas, _) => {
+            Property::Replicas => {
                 (managed.replicas.to_string(), spec.replicas.as_ref().map(|replicas| replicas.span))
             }
-            (Property::Tls, _) => {
+            Property::Tls => {
                 (switch(deployment.tls.is_some()), table.and_then(|table| Some(table.tls?.span)))
             }
-            (Property::EncryptionAtRest, false) => (
+            Property::EncryptionAtRest => (
                 deployment.kms_key().map_or_else(|| switch(deployment.is_encrypted_at_rest()), str::to_owned),
                 table.and_then(|table| Some(table.encryption_at_rest?.span)),
             ),
-            (Property::Plan, true) => (
+            Property::Plan => (
                 if deployment.is_essentials() { "Essentials" } else { "Pro" }.to_owned(),
                 table.and_then(|table| Some(table.essentials?.span)),
             ),
-            (Property::Subscription, true) => id(table?.subscription?),
-            (Property::Database, true) => id(table?.database?),
-            (Property::Password, false) => {
+            Property::Subscription => id(table?.subscription?),
+            Property::Database => id(table?.database?),
+            Property::Password => {
                 (switch(deployment.users.is_empty() && deployment.passwords().next().is_some()), None)
             }
-            (Property::Port, false) => {
-                (deployment.nodes.first()?.port.to_string(), spec.port.map(|port| port.span))
+            Property::Port if platform.capabilities().assigns_port => {
+                spec.port.map(|port| (port.value.0.to_string(), Some(port.span)))?
             }
-            (Property::Port, true) => spec.port.map(|port| (port.value.0.to_string(), Some(port.span)))?,
-            (Property::NodeType, false) => {
-                deployment.node_type().map(|name| (name.value.clone(), Some(name.span)))?
-            }
-            (Property::Shards, false) => (managed.shards.to_string(), spec.shards.map(|shards| shards.span)),
-            (Property::Failover, false) => (switch(managed.has_failover), survives),
-            (Property::MultiAz, false) => {
+            Property::Port => (deployment.nodes.first()?.port.to_string(), spec.port.map(|port| port.span)),
+            Property::NodeType => deployment.node_type().map(|name| (name.value.clone(), Some(name.span)))?,
+            Property::Shards => (managed.shards.to_string(), spec.shards.map(|shards| shards.span)),
+            Property::Failover => (switch(managed.has_failover), survives),
+            Property::MultiAz => {
                 (switch(spec.survives.is_some_and(|survives| survives.value == Survives::Zone)), survives)
             }
-            (Property::Snapshots, false) => (
+            Property::Snapshots => (
                 format!("{} days", managed.snapshot_days),
                 table.and_then(|table| Some(table.snapshot_days?.span)),
             ),
-            (Property::Persistence, true) => (managed.persistence?.to_string(), None),
-            (Property::Size, true) => {
+            Property::Persistence => (managed.persistence?.to_string(), None),
+            Property::Size => {
                 let of_plan = || self.maxmemory().filter(|bytes| *bytes > 0).map(format_size_rounded);
                 let span = deployment.shared_settings.get("maxmemory").and_then(|setting| setting.value_span);
                 (
-                    dataset_gigabytes(deployment)
+                    deployment
+                        .dataset_gigabytes()
                         .map(|gigabytes| format!("{gigabytes} GB"))
                         .or_else(of_plan)?,
                     span,
                 )
             }
-            _ => return None,
+            Property::Users => return None,
         })
     }
 
     fn logins(self) -> Logins {
         let deployment = self.deployment;
         if deployment.users.is_empty() {
-            // On Redis Cloud it always has a password.
-            let is_open =
-                deployment.passwords().next().is_none() && deployment.platform() == Platform::Elasticache;
+            let is_open = deployment.passwords().next().is_none()
+                && !deployment.platform().capabilities().always_has_password;
             let mut rules = vec![AclRule::On, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands];
             if is_open {
                 rules.push(AclRule::NoPass);
@@ -163,52 +162,6 @@ fn manual(text: &str) -> Action {
     Action::Manual(text.to_owned())
 }
 
-/// What Terraform or the API does to get from the old value to the new one. `None` if that needs a new cache.
-fn cost(property: Property, old: Cache<'_>, new: Cache<'_>) -> Option<(Action, Option<&'static str>)> {
-    let is_cloud = new.deployment.platform() == Platform::RedisCloud;
-    let total =
-        |cache: Cache<'_>| cache.maxmemory().map(|bytes| bytes.saturating_mul(cache.managed.shards as u64));
-    let shrinks = (total(new) < total(old))
-        .then_some("it has less memory then: keys are evicted, or the change fails if they do not fit");
-    let (from, to) = (old.managed.version, new.managed.version);
-    Some(match property {
-        Property::Version
-            if to.version < from.version || (from.engine, to.engine) == (Engine::Valkey, Engine::Redis) =>
-        {
-            return None;
-        }
-        Property::Port | Property::EncryptionAtRest | Property::Plan => return None,
-        Property::Subscription | Property::Database if old.property(property).is_some() => return None,
-        Property::NodeType if old.deployment.has_data_tiering() != new.deployment.has_data_tiering() => {
-            return None;
-        }
-        Property::Tls if !is_cloud && from.version.first.major < 7 => return None,
-        Property::Topology if !is_cloud => return None,
-        Property::Version if is_cloud => {
-            (manual("a separate upgrade request"), Some("an upgrade cannot be undone"))
-        }
-        Property::Version => (manual("in place, with a failover"), Some("an upgrade cannot be undone")),
-        Property::NodeType => (manual("in place, with a failover"), shrinks),
-        Property::Size | Property::Shards => (manual("in place"), shrinks),
-        Property::Tls if is_cloud => (manual("in place"), Some("all clients must change at the same time")),
-        Property::Tls => (
-            manual("in two steps"),
-            Some("go through `transit_encryption_mode = \"preferred\"` and move the clients"),
-        ),
-        Property::Topology | Property::Password => (manual("in place"), Some("clients must change too")),
-        Property::Persistence if new.managed.persistence == Some(Persistence::None) => {
-            (manual("in place"), Some("it saves nothing then"))
-        }
-        Property::Snapshots if new.managed.snapshot_days < old.managed.snapshot_days => {
-            (manual("in place"), Some("older snapshots are deleted"))
-        }
-        Property::Replicas if new.managed.replicas == 0 => {
-            (manual("in place"), Some("no other node has the data then"))
-        }
-        _ => (manual("in place"), None),
-    })
-}
-
 fn changed(subject: Subject, old: Option<String>, new: Option<String>, span: Option<Span>) -> Change {
     let value = |text: Option<String>| text.map_or(ComparedValue::Absent, ComparedValue::Text);
     Change::new(subject, ChangeClass::Changed, value(new), value(old)).with_span(span)
@@ -242,10 +195,14 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         if is_unknown(property.name()) {
             changes.push(unreadable(subject));
         } else if live.as_ref() != Some(&wanted) {
-            let (action, note) = cost(*property, old, new).unwrap_or_else(|| {
-                replaced_by.push(property.name());
-                (manual("only in a new cache"), None)
-            });
+            let cost = backend(new.deployment.platform()).cost(*property, old.deployment, new.deployment);
+            let (action, note) = match cost {
+                Cost::InPlace { how, note } => (manual(how), note),
+                Cost::NewCache => {
+                    replaced_by.push(property.name());
+                    (manual("only in a new cache"), None)
+                }
+            };
             changes.push(Change {
                 note: note.map(str::to_owned),
                 ..changed(subject, live, Some(wanted), span).action(action)
@@ -312,9 +269,9 @@ fn parameter_pairs<'d>(
     let all = old.managed.parameters.iter().chain(&new.managed.parameters);
     let names: BTreeSet<&str> =
         all.map(|value| value.parameter.name.as_str()).filter(|name| *name != "cluster-enabled").collect();
-    // The API of Redis Cloud never shows what CONFIG SET has set.
-    let is_hidden =
-        matches!(old_side, OldSide::Reported(_)) && new.deployment.platform() == Platform::RedisCloud;
+    // An API never shows what CONFIG SET has set.
+    let is_hidden = matches!(old_side, OldSide::Reported(_))
+        && !new.deployment.platform().capabilities().reports_parameters;
     let pairs =
         names.into_iter().map(move |name| (name, old.managed.parameter(name), new.managed.parameter(name)));
     pairs.filter(move |(_, live, wanted)| match (live, wanted) {
@@ -357,10 +314,9 @@ fn password_changes(old: &Deployment, new: &Deployment) -> Option<Change> {
         Some(a.difference(b).cloned().collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
     };
     let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
-    let note = if new.platform() == Platform::Elasticache && new.users.is_empty() && added.is_some() {
-        "the old one stays valid until you apply again with `auth_token_update_strategy = \"SET\"`"
-    } else {
-        "clients that use an old one can no longer log in"
+    let note = match &new.platform().advice().new_password {
+        Some(note) if new.users.is_empty() && added.is_some() => note,
+        _ => "clients that use an old one can no longer log in",
     };
     let note = removed.is_some().then(|| note.to_owned());
     (before != after).then(|| Change {

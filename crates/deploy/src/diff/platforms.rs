@@ -1,9 +1,7 @@
 //! What an edit costs on platforms other than hosts.
 
-use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model, Topology};
-use cachewright_render::{image, project_name};
-use cachewright_servers::value::format_size_rounded;
+use cachewright_platforms::{backend, image};
 
 use crate::change::managed::{self, OldSide, replacement};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -15,16 +13,14 @@ pub(super) fn groups<'m>(old: &'m Model, new: &'m Model) -> Vec<(AnyNode<'m>, An
         nodes.dedup_by_key(|node| node.group_name());
         nodes
     };
-    if old.hosts.iter().chain(&new.hosts).all(|host| host.platform == Platform::Hosts) {
+    if old.hosts.iter().chain(&new.hosts).all(|host| host.platform.has_hosts()) {
         return Vec::new();
     }
     let before = firsts(old);
     let pair =
         |node: AnyNode<'m>| Some((*before.iter().find(|other| other.group_dir() == node.group_dir())?, node));
     let pairs = firsts(new).into_iter().filter_map(pair);
-    pairs
-        .filter(|(old, new)| old.platform() != Platform::Hosts || new.platform() != Platform::Hosts)
-        .collect()
+    pairs.filter(|(old, new)| !old.platform().has_hosts() || !new.platform().has_hosts()).collect()
 }
 
 /// Why none of the old servers remains, if none does.
@@ -32,22 +28,15 @@ fn replacement_reason(
     (old_model, old): (&Model, &AnyNode<'_>),
     (new_model, new): (&Model, &AnyNode<'_>),
 ) -> Option<String> {
-    let namespace = |model: &Model| model.namespace.clone().map(|name| name.value);
-    match (old.platform(), new.platform()) {
-        (before, after) if before != after => {
-            Some(format!("it moves from {} to {}", before.title(), after.title()))
-        }
-        (Platform::Compose, _) if project_name(old_model) != project_name(new_model) => {
-            Some("the Compose project gets another name".to_owned())
-        }
-        (Platform::Kubernetes, _) if namespace(old_model) != namespace(new_model) => {
-            Some("it moves to another namespace".to_owned())
-        }
-        (platform, _) if platform.has_containers() && old.workload() != new.workload() => {
-            Some("its nodes get other names and volumes".to_owned())
-        }
-        _ => None,
+    let (before, after) = (old.platform(), new.platform());
+    if before != after {
+        return Some(format!("it moves from {} to {}", before.title(), after.title()));
     }
+    if let Some(reason) = backend(after).replacement_reason(old_model, new_model) {
+        return Some(reason.to_owned());
+    }
+    let is_renamed = after.has_containers() && old.workload() != new.workload();
+    is_renamed.then(|| "its nodes get other names and volumes".to_owned())
 }
 
 /// The changes of a group as a whole, and whether they say it all, so that its nodes are not compared.
@@ -73,23 +62,9 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
             changes.push(changed("shards", from.to_string(), to.to_string()).note(note));
         }
     }
-    if new.platform() == Platform::Kubernetes {
-        let claim = |node: &AnyNode<'_>| {
-            let class = node
-                .container()
-                .and_then(|container| container.storage_class.as_ref())
-                .map(|class| format!(" of {}", class.value));
-            (node.volume_size(), class.unwrap_or_default())
-        };
-        let text = |(size, class): (Option<u64>, String)| format_size_rounded(size.unwrap_or(0)) + &class;
-        if claim(old) != claim(new) {
-            let note = "Kubernetes refuses this for an existing StatefulSet; see `cachewright explain platforms#kubernetes`";
-            changes.push(
-                changed("volumes", text(claim(old)), text(claim(new)))
-                    .action(Action::Manual("by hand".to_owned()))
-                    .note(note),
-            );
-        }
+    for change in backend(new.platform()).manual_changes(old, new) {
+        let action = Action::Manual("by hand".to_owned());
+        changes.push(changed(change.name, change.old, change.new).action(action).note(change.note));
     }
     (changes.into_iter().map(|change| change.with_span(Some(span))).collect(), false)
 }

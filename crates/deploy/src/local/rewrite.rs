@@ -100,7 +100,7 @@ fn group_table<'t>(root: &'t mut RawTable, node: &AnyNode<'_>) -> Option<&'t mut
 
 /// Declares the nodes of containers and managed services as hosts.
 fn move_to_hosts(root: &mut RawTable, model: &Model) {
-    let nodes: Vec<_> = AnyNode::all(model).filter(|node| node.platform() != Platform::Hosts).collect();
+    let nodes: Vec<_> = AnyNode::all(model).filter(|node| !node.platform().has_hosts()).collect();
     for nodes in nodes.chunk_by(|a, b| a.group_name() == b.group_name()) {
         let (first, span) = (&nodes[0], nodes[0].group_name().span);
         let list = |nodes: &[AnyNode<'_>]| {
@@ -113,7 +113,7 @@ fn move_to_hosts(root: &mut RawTable, model: &Model) {
         group
             .entries
             .retain(|key, _| !["hosts", "initial-primary", "pins", "survives"].contains(&key.as_str()));
-        group.set("platform", text(Platform::Hosts.name()), span);
+        group.set("platform", text(Platform::default().name()), span);
         let deployment = first.deployment;
         if matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. }) {
             group.set("initial-primary", text(first.id()), span);

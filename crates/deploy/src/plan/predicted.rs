@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
@@ -20,7 +19,7 @@ const HANDOVER_SINCE: Version = Version::new(6, 2, 0);
 /// The steps that `apply` takes for a diff.
 pub fn for_diff(old: &Model, new: &Model, diff: &Diff<'_>) -> Vec<Step> {
     let specs = Specs { old, new, old_nodes: by_address(old), new_nodes: by_address(new) };
-    let on_hosts = |model| AnyNode::all(model).filter(|node| node.platform() == Platform::Hosts);
+    let on_hosts = |model| AnyNode::all(model).filter(|node| node.platform().has_hosts());
     let declared = on_hosts(new).map(|node| (node.group_dir(), specs.declared(&node, diff)));
     let mut removed: Vec<_> =
         on_hosts(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node))).collect();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::runtime::{Mount, Platform, Runtime, Storage};
+use cachewright_model::runtime::{Mount, Runtime, Storage};
 use cachewright_model::{EffectiveConfig, Model};
 
 use crate::rule;
@@ -50,11 +50,9 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         (Diagnostic::new(RULE, requested_persistence(server, &config)?, title), "a volume")
     };
     let next_step = if is_root { "set `dir` to its path".to_owned() } else { format!("mount that at {dir}") };
-    let diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));
-    Some(diagnostic.note(match runtime.platform {
-        Platform::Kubernetes => "it starts empty after every restart",
-        _ => "it starts empty after `docker compose down`",
-    }))
+    let mut diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));
+    diagnostic.notes.extend(runtime.platform.advice().without_volume.clone());
+    Some(diagnostic)
 }
 
 fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -> bool {

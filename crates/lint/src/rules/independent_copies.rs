@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
-use cachewright_model::runtime::{Platform, Workload};
+use cachewright_model::runtime::Workload;
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -21,7 +21,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         Some(Workload::Deployment | Workload::ReplicaSet | Workload::ReplicationController) => {
             server.published_port().is_some()
         }
-        _ => runtime.platform == Platform::Docker,
+        _ => runtime.is_on_one_machine(),
     };
     let is_standalone = server.redis()?.bool_equals("cluster-enabled", false) && server.is_unset("replicaof");
     if !has_one_name || !is_standalone || super::ignored_variable::may_be_lost(server, "replicaof") {

@@ -1,7 +1,7 @@
 //! Detects a server that other hosts can use without a password or client certificate.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
-use cachewright_model::runtime::{NetworkMode, Platform, PortScope, Runtime};
+use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_model::{Deployment, Model, Node, Topology};
 
 use super::ignored_variable::{ignored_password, password_help};
@@ -134,18 +134,10 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<(Span, &'static 
     let needs_certificate = server.config().is_some_and(|config| config.has_flag("tls-auth-clients", "yes"));
     let port =
         server.public_port().filter(|port| !needs_certificate || listeners.tls != Some(port.target))?;
-    Some(match (port.scope, server.runtime.platform) {
-        (PortScope::LoadBalancer, _) => {
-            (port.span, "published by a load balancer", "use a `ClusterIP` Service")
-        }
-        (_, Platform::Kubernetes) => {
-            (port.span, "published on the nodes", "remove this, and use a `ClusterIP` Service")
-        }
-        _ => (
-            port.span,
-            "published on all addresses of the host",
-            "remove the port or publish it on 127.0.0.1 only",
-        ),
+    let advice = server.runtime.platform.advice();
+    Some(match port.scope {
+        PortScope::LoadBalancer => (port.span, "published by a load balancer", "use a `ClusterIP` Service"),
+        _ => (port.span, advice.published.as_deref()?, advice.unpublish.as_deref()?),
     })
 }
 
@@ -163,8 +155,8 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
         }
         None => Diagnostic::new(RULE, entry, title).label(label),
     };
-    if server.runtime.platform == Platform::Docker && server.runtime.network.is_none() {
-        diagnostic = diagnostic.note("ports that Docker publishes bypass firewalls such as ufw");
+    if server.runtime.network.is_none() {
+        diagnostic.notes.extend(server.runtime.platform.advice().firewall.clone());
     }
     Some(
         diagnostic

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
-use cachewright_model::runtime::{Platform, ProbeAction, ProbeKind};
+use cachewright_model::runtime::{ProbeAction, ProbeKind};
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -46,9 +46,8 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
             .help(format!("{help}, and check the reply, for example with `ping | grep PONG` in a shell"))
             .note("the client exits with 0 after an error reply, so a server that is still loading counts as ready")
     };
-    Some(match server.runtime.platform {
-        Platform::Kubernetes => diagnostic
-            .note("in a probe, Kubernetes does not expand `$(NAME)` if the value comes from a Secret"),
-        _ => diagnostic,
+    Some(match &server.runtime.platform.advice().probe_password {
+        Some(note) => diagnostic.note(note),
+        None => diagnostic,
     })
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
 use cachewright_model::Model;
-use cachewright_model::runtime::{Platform, Runtime};
+use cachewright_model::runtime::Runtime;
 
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
@@ -77,7 +77,8 @@ fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnos
     }
     let root = runtime.read_only_root?;
     // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
-    let may_be_volume = runtime.platform == Platform::Kubernetes
+    let may_be_volume = runtime.is_container()
+        && !runtime.platform.capabilities().creates_image_volumes
         && runtime.image.is_none_or(|image| image.volume.iter().any(|volume| path.starts_with(volume)));
     let is_on_root =
         path.has_root() && !path.starts_with("/dev") && !path.starts_with("/proc") && !may_be_volume;

@@ -2,7 +2,6 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
-use cachewright_model::runtime::Platform;
 
 use crate::rule;
 use crate::runtime::HostedServer;
@@ -17,10 +16,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (first, others) = server.runtime.unexpanded_passwords.split_first()?;
     let title =
         format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
-    let help = match server.runtime.platform {
-        Platform::Kubernetes => "pass it in `args` as `$(NAME)`, and declare the variable under `env`",
-        _ => "pass it as an option, in a command that Compose or a shell expands",
-    };
+    let help = server.runtime.platform.advice().expand_variable.as_deref()?;
     let diagnostic = Diagnostic::new(RULE, *first, title)
         .help(help)
         .note("this text is used as the password, and anyone who reads this file knows it");

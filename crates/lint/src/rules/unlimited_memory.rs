@@ -1,7 +1,6 @@
 //! Detects a cache, a queue, an eviction policy or a container limit without `maxmemory`.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::runtime::Platform;
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Origin};
 use cachewright_servers::value::format_size_rounded;
@@ -102,7 +101,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let diagnostic = match policy {
         None => Diagnostic::new(RULE, limit.span, title),
         // Workloads with different limits can share a ConfigMap.
-        Some(policy) if server.runtime.platform == Platform::Kubernetes => {
+        Some(policy) if server.runtime.platform.has_pods() => {
             Diagnostic::new(RULE, limit.span, title).related(policy, label)
         }
         Some(policy) => Diagnostic::new(RULE, policy, title).label(label).related(limit.span, "its limit"),

@@ -19,7 +19,7 @@ pub(super) fn hosts(spec: &Spec, diagnostics: &mut Diagnostics) -> Vec<Host> {
             name: name.clone(),
             address: address.clone(),
             spec: host.value.clone(),
-            platform: Platform::Hosts,
+            platform: Platform::default(),
         });
     }
     hosts

@@ -12,9 +12,9 @@ use cachewright_servers::catalog::{Directive, Engine, VersionRange, directive};
 use cachewright_servers::value::{Value, format_size_rounded, parse_config_get};
 
 use super::Lowering;
-use crate::managed::{CLOUD_PROPERTIES, Managed, ParameterFamily, ParameterValue, Persistence};
+use crate::managed::{Managed, PROPERTY_SETTINGS, ParameterFamily, ParameterValue, Persistence, Property};
+use crate::spec::Survives;
 use crate::spec::raw::RawValue;
-use crate::spec::{Platform, Survives};
 use crate::{
     Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, Setting, SettingValue, Topology,
 };
@@ -94,9 +94,9 @@ pub(super) fn lower(
     };
     let mut parameters = translation.parameters();
     translation.report_other_settings(&mut parameters);
-    let is_cloud = deployment.platform() == Platform::RedisCloud;
-    let persistence = is_cloud.then(|| translation.persistence());
-    if !is_cloud {
+    let platform = deployment.platform();
+    let persistence = platform.has(Property::Persistence).then(|| translation.persistence());
+    if platform.has(Property::NodeType) {
         translation.size_by_node_type(&parameters, lowering.is_imported);
     }
 
@@ -113,7 +113,7 @@ pub(super) fn lower(
         parameters,
         shards,
         replicas,
-        has_failover: is_cluster || replicas > 0 && (is_cloud || !is_unprotected),
+        has_failover: is_cluster || replicas > 0 && !(is_unprotected && platform.has(Property::Failover)),
         snapshot_days: declared_days.map_or(i64::from(!keeps_nothing), |days| days.value),
         persistence,
     };
@@ -269,7 +269,9 @@ impl Translation<'_> {
 
         // Other platforms ignore `managed.parameters`, so that one spec can serve all of them.
         let declared = match &deployment.spec.managed {
-            Some(managed) if deployment.platform() == Platform::Elasticache => managed.parameters.as_ref(),
+            Some(managed) if deployment.platform().capabilities().has_own_parameters => {
+                managed.parameters.as_ref()
+            }
             _ => None,
         };
         for entry in declared.iter().flat_map(|table| &table.entries) {
@@ -313,13 +315,16 @@ impl Translation<'_> {
         let is_parameter = |parameter: &Parameter| {
             self.directive(&parameter.name).zip(setting.directive).is_some_and(|(a, b)| a.index == b.index)
         };
-        let is_cloud = self.deployment.platform() == Platform::RedisCloud;
+        let has_persistence = self.deployment.platform().has(Property::Persistence);
+        let is_output_limit = |parameter: &Parameter| parameter.name.starts_with(OUTPUT_LIMITS);
         match (setting.name.as_str(), &setting.value) {
             _ if matches!(setting.origin, Origin::Derived(..)) => true,
             ("maxmemory" | "requirepass", _) => true,
-            (name, _) if is_cloud && CLOUD_PROPERTIES.contains(&name) => true,
+            (name, _) if has_persistence && PROPERTY_SETTINGS.contains(&name) => true,
             (_, SettingValue::Value(Value::Save(points))) => points.is_empty(),
-            (_, SettingValue::Value(Value::OutputLimits(limits))) => !is_cloud && limits.replica.is_none(),
+            (_, SettingValue::Value(Value::OutputLimits(limits))) => {
+                limits.replica.is_none() && self.family.parameters.iter().any(is_output_limit)
+            }
             _ => self.family.parameters.iter().any(is_parameter),
         }
     }
@@ -330,14 +335,14 @@ impl Translation<'_> {
     }
 
     fn persistence(&mut self) -> Persistence {
-        let config = self.config;
+        let (config, service) = (self.config, &self.family.service.title);
         let (points, save) = (config.save_points().unwrap_or_default(), config.span("save"));
         let declared = if points.is_empty() { None } else { save };
         if config.bool_equals("appendonly", true) {
             if let Some(span) = declared {
                 self.unsupported(
                     span,
-                    "Redis Cloud has either an append-only file or snapshots".to_owned(),
+                    format!("{service} has either an append-only file or snapshots"),
                     "write `save = []`",
                 );
             }
@@ -346,7 +351,7 @@ impl Translation<'_> {
             {
                 self.unsupported(
                     span,
-                    "Redis Cloud always syncs its append-only file".to_owned(),
+                    format!("{service} always syncs its append-only file"),
                     "write `appendfsync = \"everysec\"`",
                 );
             }
@@ -366,7 +371,7 @@ impl Translation<'_> {
         );
         if found.is_none() {
             let help = "write `save = [\"3600 1\"]`, or lose less with `appendonly = true` and `save = []`";
-            self.unsupported(span, "Redis Cloud takes a snapshot every 1, 6 or 12 hours".to_owned(), help);
+            self.unsupported(span, format!("{service} takes a snapshot every 1, 6 or 12 hours"), help);
         }
         found.map_or(Persistence::SnapshotHourly, |(persistence, _)| persistence)
     }
@@ -408,7 +413,7 @@ impl Translation<'_> {
         });
         let Some(name) = deployment.node_type() else {
             if !is_imported {
-                let title = format!("`{}` needs a node type on ElastiCache", deployment.name.value);
+                let title = format!("`{}` needs a node type on {}", deployment.name.value, service.title);
                 self.diagnostics
                     .push(Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(advice));
             }

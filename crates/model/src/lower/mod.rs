@@ -30,7 +30,6 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, bu
 use self::derived::DerivedCache;
 use self::facts::LearnedCatalogs;
 pub use self::managed::{node_type, service_version};
-pub use self::platform::ZONES;
 use self::profiles::ProfileCache;
 use self::references::{ReferenceKind, References};
 pub(super) use self::resolve::{last_known_version, unverified_name};
@@ -39,7 +38,7 @@ use super::peers::Peers;
 use super::topology::{Host, HostId, Model, sentinels_dir};
 use crate::spec;
 use crate::spec::raw::{RawTable, RawValue};
-use crate::spec::{DeploymentSpec, Layers, Platform, SentinelsSpec, Spec, TopologyKind, UserSpec};
+use crate::spec::{DeploymentSpec, Layers, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// Decodes merged layers, applies `change` to the result, and lowers it. `None` if there is no spec to lower.
 ///
@@ -148,7 +147,7 @@ impl Lowering<'_> {
     /// Looks up a host and records the reference. Undefined hosts are reported at the end.
     fn resolve_host(&mut self, name: &Spanned<String>) -> Option<HostId> {
         let index = self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok();
-        let is_generated = |index: &usize| self.hosts[*index].platform != Platform::Hosts;
+        let is_generated = |index: &usize| !self.hosts[*index].platform.has_hosts();
         if index.filter(is_generated).is_some_and(|index| self.hosts[index].name.span == name.span) {
             return index.map(HostId);
         }

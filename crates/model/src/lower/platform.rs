@@ -11,8 +11,6 @@ use crate::spec::{
 };
 use crate::topology::{Host, NO_ADDRESS_SUFFIX, sentinels_dir};
 
-/// Kubernetes spreads the pods of a StatefulSet over this many zones.
-pub const ZONES: usize = 3;
 /// The volume of the official images.
 const VOLUME: &str = "/data";
 const DEFAULT_SENTINELS: usize = 3;
@@ -60,8 +58,7 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
     let mut expander = Expander { declared, hosts, names, ignored_hosts, diagnostics };
     let group = |name, span, own: &mut Option<Spanned<Platform>>| {
         *own = own.or(declared.platform);
-        Some(Group { name, span, platform: own.as_ref()?.value })
-            .filter(|group| group.platform != Platform::Hosts)
+        Some(Group { name, span, platform: own.as_ref()?.value }).filter(|group| !group.platform.has_hosts())
     };
     for (name, record) in spec.redis.named_mut().chain(spec.valkey.named_mut()) {
         if let Some(group) = group(name.value.as_str(), name.span, &mut record.platform) {
@@ -210,15 +207,17 @@ impl Expander<'_> {
                     Diagnostic::new(builtin::DUPLICATE_NAME, group.span, title).help("rename one of them"),
                 );
             }
-            let address = match group.platform {
-                // Without the cluster's domain, which every pod has in its search path.
-                Platform::Kubernetes => format!("{}.{}.{namespace}.svc", name.value, group.name),
-                Platform::Compose | Platform::Hosts => name.value.clone(),
-                Platform::Elasticache | Platform::RedisCloud => format!("{}{NO_ADDRESS_SUFFIX}", name.value),
+            let capabilities = group.platform.capabilities();
+            let address = match &capabilities.address {
+                Some(pattern) => pattern
+                    .replace("{node}", name)
+                    .replace("{group}", group.name)
+                    .replace("{namespace}", &namespace),
+                None => format!("{}{NO_ADDRESS_SUFFIX}", name.value),
             };
             let mut spec = HostSpec::default();
-            if group.platform == Platform::Kubernetes {
-                spec.zone = Some(at(format!("zone-{}", (first_zone + index) % ZONES + 1)));
+            if let Some(zones) = capabilities.zones {
+                spec.zone = Some(at(format!("zone-{}", (first_zone + index) % zones + 1)));
             }
             self.hosts.push(Host {
                 name: name.clone(),

@@ -49,7 +49,7 @@ fn deployment(
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let build = spec.build.as_ref().map(|build| &build.value);
-    let platform = spec.platform.map_or(Platform::Hosts, |platform| platform.value);
+    let platform = spec.platform.map_or_else(Platform::default, |platform| platform.value);
     let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
     let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
 

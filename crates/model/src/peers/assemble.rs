@@ -189,7 +189,7 @@ impl Assembler<'_> {
         };
         let spanned = |text: String| Spanned::new(text, peer.name.span);
         self.hosts.push(Host {
-            platform: crate::spec::Platform::Hosts,
+            platform: crate::spec::Platform::default(),
             name: spanned(name.to_owned()),
             address: spanned(address),
             ..self.hosts[0].clone()

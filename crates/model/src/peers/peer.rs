@@ -7,7 +7,7 @@ use std::path::Path;
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::value::Value;
 
-use crate::runtime::{NetworkMode, Platform, Runtime};
+use crate::runtime::{NetworkMode, Runtime};
 use crate::{Deployment, EffectiveConfig, Model, Monitor, Node, Topology, is_loopback};
 
 #[derive(Debug, Clone)]
@@ -94,10 +94,10 @@ impl Peer {
 
     pub fn network(&self) -> Network {
         let Some(runtime) = &self.runtime else { return Network::Unknown };
-        match (runtime.platform, runtime.network.map(|mode| mode.value), runtime.workload) {
-            (Platform::Systemd, ..) => Network::Unknown,
-            (Platform::Docker, Some(NetworkMode::Host), _) => Network::DockerHost,
-            (.., Some(workload)) => Network::Pod(workload.span),
+        match (runtime.network.map(|mode| mode.value), runtime.workload) {
+            _ if !runtime.is_container() => Network::Unknown,
+            (Some(NetworkMode::Host), _) if runtime.is_on_one_machine() => Network::DockerHost,
+            (_, Some(workload)) => Network::Pod(workload.span),
             _ => Network::Container(self.name.span),
         }
     }
@@ -105,7 +105,8 @@ impl Peer {
     /// Whether it is the only container in its network namespace.
     pub fn has_own_network(&self) -> bool {
         self.runtime.as_ref().is_some_and(|runtime| {
-            matches!(runtime.platform, Platform::Docker | Platform::Kubernetes)
+            runtime.is_container()
+                && !runtime.is_image_only
                 && runtime.network.is_none()
                 && !runtime.is_managed
         })
@@ -142,8 +143,7 @@ impl Peer {
     pub(super) fn may_listen_on(&self, port: u16) -> bool {
         // A Service, or the host of a published port, forwards one port to another.
         let is_forwarded = self.runtime.as_ref().is_some_and(|runtime| {
-            runtime.platform == Platform::Kubernetes
-                && runtime.ports.iter().any(|other| other.published == Some(port))
+            runtime.platform.has_pods() && runtime.ports.iter().any(|other| other.published == Some(port))
         });
         is_forwarded
             || self.config().number("replica-announce-port") == Some(port.into())

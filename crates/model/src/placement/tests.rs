@@ -480,7 +480,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
     let record = spec.redis.get("c").unwrap();
     let span = record.span;
     let host = |(name, address): (&String, &String)| Host {
-        platform: crate::spec::Platform::Hosts,
+        platform: crate::spec::Platform::default(),
         name: Spanned::new(name.clone(), span),
         address: Spanned::new(address.clone(), span),
         spec: HostSpec {

@@ -37,7 +37,7 @@ use self::redis::Store;
 pub use self::savings::savings;
 use self::slabs::Slabs;
 use self::table::Table;
-use crate::spec::{Allocator, Platform};
+use crate::spec::Allocator;
 use crate::{Deployment, EffectiveConfig, Keyspace, Model, Topology};
 
 const SLOTS: f64 = 16_384.0;
@@ -171,7 +171,7 @@ fn stores(model: &Model, deployment: &Deployment) -> Option<[Store; 2]> {
     let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
     let allocators = match deployment.spec.build.as_ref().and_then(|build| build.allocator) {
         Some(allocator) => [allocator.value; 2],
-        None if deployment.platform() == Platform::Hosts => [Allocator::Jemalloc, Allocator::SystemJemalloc],
+        None if deployment.platform().has_hosts() => [Allocator::Jemalloc, Allocator::SystemJemalloc],
         None => [Allocator::Jemalloc; 2],
     };
     Some(allocators.map(|allocator| Store::new(config, allocator)))

@@ -29,7 +29,7 @@ fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(&'static
     });
     let sentinel = if rest.contains("# sentinel too") { login.clone() } else { None };
     let inputs = UserInputs {
-        platform: crate::spec::Platform::Hosts,
+        platform: crate::spec::Platform::default(),
         samples_keys: false,
         keyspaces: &[],
         declared_users: &record.users,

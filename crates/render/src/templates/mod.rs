@@ -16,24 +16,16 @@ mod uses;
 pub(super) use self::custom::{CustomRenderer, check};
 pub use self::filters::FILTERS;
 
-/// The name and source text of each built-in template. Some are only included by other templates.
-const BUILT_IN: &[(&str, &str)] = &[
+/// The name and the source text of a built-in template.
+pub type Template = (&'static str, &'static str);
+
+/// The templates that belong to no platform.
+const BUILT_IN: &[Template] = &[
     ("redis.conf.j2", include_str!("../../../../templates/redis.conf.j2")),
     ("sentinel.conf.j2", include_str!("../../../../templates/sentinel.conf.j2")),
-    ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
-    ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
-    ("server.service.j2", include_str!("../../../../templates/server.service.j2")),
-    ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),
-    ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
-    ("memcached.sysconfig.j2", include_str!("../../../../templates/memcached.sysconfig.j2")),
     ("integrations/rules.yml.j2", include_str!("../../../../templates/integrations/rules.yml.j2")),
     ("integrations/dashboard.json.j2", include_str!("../../../../templates/integrations/dashboard.json.j2")),
     ("clients/python/__init__.py.j2", include_str!("../../../../templates/clients/python/__init__.py.j2")),
-    ("compose.yaml.j2", include_str!("../../../../templates/compose.yaml.j2")),
-    ("kubernetes.yaml.j2", include_str!("../../../../templates/kubernetes.yaml.j2")),
-    ("kustomization.yaml.j2", include_str!("../../../../templates/kustomization.yaml.j2")),
-    ("elasticache.tf.j2", include_str!("../../../../templates/elasticache.tf.j2")),
-    ("sysctl.conf.j2", include_str!("../../../../templates/sysctl.conf.j2")),
 ];
 
 /// The compiled built-in templates.
@@ -52,10 +44,10 @@ pub fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
 }
 
 impl BuiltInTemplates {
-    pub(super) fn new() -> Result<Self, RenderErrorKind> {
+    pub(super) fn new(of_platforms: &[Template]) -> Result<Self, RenderErrorKind> {
         let compiled = environment().and_then(|mut environment| {
             filters::register(&mut environment);
-            for (name, text) in BUILT_IN {
+            for (name, text) in BUILT_IN.iter().chain(of_platforms) {
                 environment.add_template(name, text)?;
             }
             Ok(environment)

@@ -11,7 +11,8 @@ use cachewright_model::{
     Checked, Derivation, Model, Origin, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots,
     Topology, spec,
 };
-use cachewright_render::{InstallPolicy, RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{InstallPolicy, RenderOptions};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::value::Value;

@@ -33,7 +33,7 @@ fn every_example_has_no_finding() {
         "templates/init/memcached.toml",
     ] {
         let mut compiled = compiled(path);
-        compiled.check_custom_templates();
+        compiled.check_rendering();
         let text = cachewright_diagnostic::output::human::render(
             &compiled.diagnostics,
             &compiled.sources,

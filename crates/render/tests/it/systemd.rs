@@ -7,7 +7,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use cachewright_model::{Checked, Model};
-use cachewright_render::{Artifact, RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::{Artifact, RenderOptions};
 use cachewright_test_fleets::compare;
 use cachewright_test_fleets::spec_files::{SpecFiles, format_diagnostics};
 use cachewright_test_servers::files::{repo_path, write};

@@ -52,7 +52,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
     let found = discover(reader, paths, &options.excludes);
     let check_spec = |path: PathBuf| {
         let mut compiled = compile(&path, reader, options.today);
-        compiled.check_custom_templates();
+        compiled.check_rendering();
         (path, compiled)
     };
     let found_specs = found.found_specs.into_iter().map(check_spec).filter(|(_, spec)| is_spec(spec));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cachewright_lint::compile;
 use cachewright_model::spec::raw::{RawTable, RawValue};
-use cachewright_model::spec::{Date, MemoryFiles, Platform, SecretRef, is_name};
+use cachewright_model::spec::{Date, MemoryFiles, SecretRef, is_name};
 use cachewright_model::{Deployment, Model, Property, UnknownScope};
 
 use super::{Note, Severity, format, notes};
@@ -54,7 +54,7 @@ pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
             let missing = RawValue::Text(missing.into_iter().collect::<Vec<_>>().join(", "));
             to_do.push(([cache.release.engine.name(), name, TO_DO], missing));
         }
-        if cache.platform == Platform::RedisCloud {
+        if !cache.platform.capabilities().reports_parameters {
             note(Severity::Warning, "the API does not show what was set with CONFIG SET");
         }
         let mut table = cache.table.clone();

@@ -2,8 +2,6 @@
 
 use std::borrow::Cow;
 
-use cachewright_model::runtime::Platform;
-
 use super::{Note, Severity};
 use crate::{ExistingServer, Stack};
 
@@ -18,7 +16,7 @@ pub(super) fn expand<'s>(
     let mut servers = Vec::new();
     for (index, server) in stack.servers.iter().enumerate() {
         servers.push((Cow::Borrowed(server), index));
-        let service = server.runtime.as_ref().filter(|runtime| runtime.platform == Platform::Docker);
+        let service = server.runtime.as_ref().filter(|runtime| runtime.is_on_one_machine());
         let Some(count) = service.and_then(|runtime| runtime.replicas).filter(|count| count.value > 1) else {
             continue;
         };

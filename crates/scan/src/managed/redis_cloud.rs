@@ -3,8 +3,8 @@
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_live::redis_cloud::{Account, Database};
 use cachewright_model::Persistence;
+use cachewright_model::spec::is_name;
 use cachewright_model::spec::raw::{RawNode, RawValue};
-use cachewright_model::spec::{Platform, is_name};
 use cachewright_servers::catalog::managed::REDIS_CLOUD;
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
@@ -53,7 +53,7 @@ fn cache(account: &Account, database: &Database) -> Option<ManagedCache> {
     let versions = known.or(Some(REDIS_CLOUD.versions.last()?.version))?;
     let mut cache = ManagedCache::new(
         Spanned::new(&database.name, Span::default()),
-        Platform::RedisCloud,
+        cachewright_platforms::redis_cloud::platform(),
         Release { engine: Engine::Redis, versions },
     );
     if known.is_none() {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{MappedText, Span, Spanned, Syntax};
-use cachewright_model::runtime::{Mount, NetworkMode, Platform, ProbeKind, Runtime, Storage, Workload};
+use cachewright_model::runtime::{Mount, NetworkMode, ProbeKind, Runtime, Storage, Workload};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{Product, is_tool_name};
@@ -86,7 +86,7 @@ impl Container {
         }
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
             // Outside a pod, a client has no local server, so its host is one that we could not read.
-            let is_sidecar = self.runtime.platform == Platform::Kubernetes && self.runtime.network.is_some();
+            let is_sidecar = self.runtime.platform.has_pods() && self.runtime.network.is_some();
             let host = if is_sidecar { self.addresses.first() } else { None };
             loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
             return self.unread_server(&image, startup, loader).into_iter().collect();
@@ -225,8 +225,7 @@ impl Container {
             runtime.unused_variables = unused_variables(&call.process.env);
             // Whoever runs an image may give it another command.
             let unused = self.unused_config_files(&server, loader);
-            runtime.unused_config_files =
-                if runtime.platform == Platform::Image { Vec::new() } else { unused };
+            runtime.unused_config_files = if runtime.is_image_only { Vec::new() } else { unused };
             runtime.unexpanded_passwords = inspect::unexpanded_passwords(&server, &loader.sources);
             if image.facts.is_some() && runtime.has_known_mounts() {
                 let unset = self.diagnose_unset_password(&call.process, &loader.sources);
@@ -308,7 +307,8 @@ impl Container {
         }
         let mut runtime = Runtime { image: image.spanned_facts(), ..self.runtime.clone() };
         if let Some(path) = image.facts.and_then(|facts| facts.volume.clone())
-            && runtime.platform == Platform::Docker
+            && runtime.platform.capabilities().creates_image_volumes
+            && !runtime.is_image_only
             && runtime.mounts.iter().all(|mount| mount.path != path)
         {
             runtime.mounts.push(Mount::new(path, Storage::Ephemeral, image.span));

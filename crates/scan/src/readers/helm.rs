@@ -274,7 +274,7 @@ impl Chart<'_> {
                 .map_or_else(|| name.clone(), |role| name.with_text(format!("{}/{role}", name.as_str()))),
             image: self.image(),
             entrypoint: Some(program.into_iter().chain(self.login_flags()).chain(flags).collect()),
-            runtime: Runtime::managed(),
+            runtime: Runtime::managed(cachewright_platforms::kubernetes::platform()),
             unknowns: vec![unknown],
             ..Container::default()
         };

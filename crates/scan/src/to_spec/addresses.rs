@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use cachewright_model::is_loopback;
-use cachewright_model::runtime::{NetworkMode, Platform};
+use cachewright_model::runtime::NetworkMode;
 
 use super::instance::ImportedInstance;
 
@@ -51,9 +51,7 @@ impl ImportedInstance<'_> {
 
     /// Whether it could have an address that its input does not state: that of its host, or one that Docker assigns.
     fn may_have_address(&self, host: &str, is_monitored: bool) -> bool {
-        let Some(runtime) =
-            self.server.runtime.as_ref().filter(|runtime| runtime.platform == Platform::Docker)
-        else {
+        let Some(runtime) = self.server.runtime.as_ref().filter(|runtime| runtime.is_on_one_machine()) else {
             return self.address.is_none();
         };
         let is_ip = |host: &str| host.parse::<IpAddr>().is_ok();
@@ -85,7 +83,7 @@ impl ImportedInstance<'_> {
         let host = host.trim_end_matches('.');
         // Manifests often leave the namespace and the cluster's domain open.
         let is_qualified = |name: &str| {
-            self.platform() == Some(Platform::Kubernetes)
+            self.is_in_pod()
                 && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
         };
         let announced = self.announced_address();
@@ -108,7 +106,7 @@ impl ImportedInstance<'_> {
             network.is_some_and(|network| network.value == NetworkMode::Shared)
                 && b.address.as_ref().is_some_and(|address| a.server.addresses.contains(address))
         };
-        if self.platform() == Some(Platform::Kubernetes) {
+        if self.is_in_pod() {
             is_same_host
         } else if self.has_own_network() || other.has_own_network() {
             is_same_host || joins(self, other) || joins(other, self)

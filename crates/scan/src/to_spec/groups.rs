@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::is_loopback;
-use cachewright_model::runtime::Platform;
 use cachewright_model::spec::TopologyKind;
 
 use super::ConfigKind;
@@ -145,7 +144,7 @@ fn find_in_pod(
     pod: &ImportedInstance<'_>,
     kind: ConfigKind,
 ) -> Option<usize> {
-    if pod.platform() != Some(Platform::Kubernetes) {
+    if !pod.is_in_pod() {
         return None;
     }
     instances.iter().position(|other| other.server.kind == kind && pod.shares_loopback_with(other))

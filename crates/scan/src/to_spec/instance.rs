@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
-use cachewright_model::runtime::Platform;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_servers::catalog::Target;
 
@@ -175,12 +174,12 @@ impl<'s> ImportedInstance<'s> {
         matches!(self.server.kind, ConfigKind::Server | ConfigKind::Acl)
     }
 
-    pub(super) fn platform(&self) -> Option<Platform> {
-        self.server.runtime.as_ref().map(|runtime| runtime.platform)
+    pub(super) fn is_in_pod(&self) -> bool {
+        self.server.runtime.as_ref().is_some_and(|runtime| runtime.platform.has_pods())
     }
 
     pub(super) fn is_container(&self) -> bool {
-        matches!(self.platform(), Some(Platform::Docker | Platform::Kubernetes))
+        self.server.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && !runtime.is_image_only)
     }
 
     /// Whether the placeholder `name` may come from a file or a whole Secret, so that its name does not identify it.

@@ -106,6 +106,15 @@ impl ManagedService {
         toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
     }
 
+    /// The table of the platform with this name in `schemas/platforms.toml`, if it is a managed service.
+    pub fn for_platform(name: &str) -> Option<&'static Self> {
+        match name {
+            "elasticache" => Some(&ELASTICACHE),
+            "redis-cloud" => Some(&REDIS_CLOUD),
+            _ => None,
+        }
+    }
+
     pub fn version(&self, engine: Engine, version: Version) -> Option<&ServiceVersion> {
         self.versions.iter().find(|known| known.engine == engine && known.version.contains(version))
     }

@@ -1,7 +1,8 @@
 //! One diff with every kind of change, in every format.
 
 use cachewright_lint::example::compile_example;
-use cachewright_render::{RenderOptions, render_all as render};
+use cachewright_platforms::render_all as render;
+use cachewright_render::RenderOptions;
 
 use super::{DiffFormat, DiffReport, emit};
 use crate::diff::{DiffSide, diff};

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::{ClusterNode, InfoFields, NodeState};
-use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::NodeLayout;
 
@@ -35,7 +34,7 @@ pub(crate) fn for_drift<'m>(
     let answered: BTreeSet<String> =
         reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
     let mut unknown: BTreeSet<String> = AnyNode::all(model)
-        .filter(|node| !answered.contains(&node.name()) || node.platform() != Platform::Hosts)
+        .filter(|node| !answered.contains(&node.name()) || !node.platform().has_hosts())
         .map(|node| node.group_dir())
         .collect();
     // The plan of a deployment also depends on what its sentinels see.

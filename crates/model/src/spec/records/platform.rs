@@ -1,55 +1,35 @@
 //! Where a deployment runs, and the keys that only some platforms use. The others ignore them, so that one spec can
 //! have them all.
 
-use cachewright_servers::catalog::managed::{ELASTICACHE, ManagedService, REDIS_CLOUD};
+use std::sync::LazyLock;
 
 use super::common::ConfigTable;
-use crate::spec::decode::{choice, record};
+pub use crate::platform::Platform;
+use crate::spec::decode::{Decode, Decoder, decode_choice, record};
+use crate::spec::raw::RawNode;
 use crate::spec::scalars::ByteSize;
+use crate::spec::shape::{DescribeSyntax, Keywords, Shape};
 
-choice! {
-    /// What runs the servers.
-    "a platform"
-    pub enum Platform {
-        /// Machines with systemd.
-        Hosts = "hosts",
-        /// Docker Compose.
-        Compose = "compose",
-        /// Kubernetes, without an operator.
-        Kubernetes = "kubernetes",
-        /// Amazon ElastiCache, through Terraform.
-        Elasticache = "elasticache",
-        /// Redis Cloud, through its REST API.
-        RedisCloud = "redis-cloud",
+impl DescribeSyntax for Platform {
+    fn shape() -> Shape {
+        static ROWS: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
+            Platform::all().map(|platform| (platform.name(), &*platform.capabilities().about)).collect()
+        });
+        static KEYWORDS: LazyLock<Keywords> = LazyLock::new(|| Keywords {
+            expecting: Platform::EXPECTED,
+            doc: "What runs the servers.",
+            keywords: &ROWS,
+        });
+        Shape::Keywords(&KEYWORDS)
     }
 }
 
-impl Platform {
-    pub const fn has_containers(self) -> bool {
-        matches!(self, Platform::Compose | Platform::Kubernetes)
-    }
+impl Decode for Platform {
+    const EXPECTED: &'static str = "a platform";
 
-    pub const fn is_managed(self) -> bool {
-        matches!(self, Platform::Elasticache | Platform::RedisCloud)
-    }
-
-    pub fn service(self) -> Option<&'static ManagedService> {
-        match self {
-            Platform::Elasticache => Some(&ELASTICACHE),
-            Platform::RedisCloud => Some(&REDIS_CLOUD),
-            Platform::Hosts | Platform::Compose | Platform::Kubernetes => None,
-        }
-    }
-
-    /// Its name for messages.
-    pub const fn title(self) -> &'static str {
-        match self {
-            Platform::Hosts => "hosts",
-            Platform::Compose => "Compose",
-            Platform::Kubernetes => "Kubernetes",
-            Platform::Elasticache => "ElastiCache",
-            Platform::RedisCloud => "Redis Cloud",
-        }
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| Platform::all().map(Platform::name).collect());
+        Platform::named(decode_choice(node, Self::EXPECTED, &NAMES, decoder)?)
     }
 }
 

@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
 use cachewright_lint::example::compile_example;
-use cachewright_render::{RenderOptions, render_all};
+use cachewright_platforms::render_all;
+use cachewright_render::RenderOptions;
 use cachewright_test_fleets::spec_files::format_diagnostics;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::port::Port;

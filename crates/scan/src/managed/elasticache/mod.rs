@@ -4,7 +4,6 @@ mod parameters;
 mod users;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
-use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::RawValue;
 use cachewright_model::{Unknown, UnknownScope, node_type, service_version};
 use cachewright_servers::catalog::managed::{ELASTICACHE, ServiceVersion};
@@ -122,7 +121,7 @@ impl<'a> Module<'a> {
         let (version, is_stated) = self.version(name, body, group)?;
         let mut cache = ManagedCache::new(
             name,
-            Platform::Elasticache,
+            cachewright_platforms::elasticache::platform(),
             Release { engine: version.engine, versions: version.version },
         );
         cache.set_text(&["version"], &version.version.to_string(), is_stated.unwrap_or(name.span));

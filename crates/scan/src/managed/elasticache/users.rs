@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::spec::{Platform, is_name};
+use cachewright_model::spec::is_name;
 use cachewright_servers::catalog::{Engine, Release};
 
 use super::{Module, mistake, newest, reference_path};
@@ -59,7 +59,7 @@ impl<'a> Module<'a> {
             let name = Spanned::new(user.name.as_str(), user.name.span());
             let mut cache = ManagedCache::new(
                 name,
-                Platform::Elasticache,
+                cachewright_platforms::elasticache::platform(),
                 Release { engine: version.engine, versions: version.version },
             );
             cache.is_server = false;

@@ -52,6 +52,7 @@ impl Service {
         loader: &mut Loader<'_>,
     ) -> Result<Container, LimitExceeded> {
         let mut container = Container { name: self.name.clone(), ..self.image(project, loader)? };
+        container.runtime.platform = cachewright_platforms::compose::platform();
         container.unknowns.extend_from_slice(&self.unknowns);
         self.add_environment(&mut container.env, project, loader)?;
         for line in ["entrypoint", "command"].iter().filter_map(|key| self.definition[key].text()) {

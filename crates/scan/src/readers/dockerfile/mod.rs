@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, Span};
-use cachewright_model::runtime::Platform;
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_platforms::compose;
 
 use self::stage::Builder;
 use super::variables::{Budget, LimitExceeded};
@@ -30,7 +30,9 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
         match build.run(&Budget::default(), loader) {
             Ok(mut container) => {
                 container.name = build.name.located_at(container.image.span());
-                container.runtime.platform = Platform::Image;
+                // Until something else runs it, `docker run` does.
+                container.runtime.platform = compose::platform();
+                container.runtime.is_image_only = true;
                 container.env.is_incomplete = true;
                 servers.extend(container.servers(loader));
             }

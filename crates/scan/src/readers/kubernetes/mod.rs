@@ -75,7 +75,7 @@ fn unused_config(map: &Resource, manifests: &Manifests, loader: &mut Loader<'_>)
         server.add_config(text, syntax, &Process::default(), loader);
         // With a runtime, but without an engine or any line, it would count as a fork.
         if kind != ConfigKind::Acl && server.lines().next().is_some() {
-            server.runtime = Some(Runtime::managed());
+            server.runtime = Some(Runtime::managed(cachewright_platforms::kubernetes::platform()));
         }
         Some(server)
     };

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::runtime::{Platform, Probe, ProbeAction, ProbeKind, Runtime};
+use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
 
 use super::network::container_port;
 use super::pod::Pod;
@@ -72,7 +72,7 @@ pub(super) fn with_limits(resources: &Yaml) -> Runtime {
     let limit = &resources["limits"]["memory"];
     let millibytes = limit.as_str().and_then(milli_units).filter(|value| *value > 0);
     Runtime {
-        platform: Platform::Kubernetes,
+        platform: cachewright_platforms::kubernetes::platform(),
         memory_limit: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
         ..Runtime::default()
     }

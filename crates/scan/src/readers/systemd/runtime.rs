@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Span, Spanned};
-use cachewright_model::runtime::{Mount, NetworkMode, Platform, Runtime, Storage, UnitType};
+use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType};
 
 use super::unit::Unit;
 use crate::readers::parse_binary_size;
@@ -27,7 +27,7 @@ impl Unit {
         };
         let strict = self.last("ProtectSystem").filter(|mode| mode.value.as_str() == "strict");
         let mut runtime = Runtime {
-            platform: Platform::Systemd,
+            platform: cachewright_platforms::hosts::platform(),
             network: self
                 .enabled("PrivateNetwork")
                 .map(|flag| Spanned::new(NetworkMode::Disabled, flag.span)),

@@ -1,0 +1,124 @@
+//! What each platform implements.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::spec::Platform;
+use cachewright_model::{AnyNode, Deployment, Model, Property};
+use cachewright_render::{Artifact, Renderer, Template};
+
+use crate::{compose, elasticache, hosts, kubernetes, redis_cloud};
+
+/// One for each row of `schemas/platforms.toml`.
+const BACKENDS: [&dyn Backend; 5] = [
+    &hosts::Hosts,
+    &compose::Compose,
+    &kubernetes::Kubernetes,
+    &elasticache::Elasticache,
+    &redis_cloud::RedisCloud,
+];
+
+/// The part of a platform that is not data. Every deployment and node that a method gets is on that platform.
+pub trait Backend {
+    fn platform(&self) -> Platform;
+
+    /// The templates that [`Backend::render`] uses.
+    fn templates(&self) -> &'static [Template] {
+        &[]
+    }
+
+    /// Adds its own files for at least one deployment. The files that the nodes run on are already in `renderer`.
+    fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]);
+
+    /// What it cannot do of what a deployment asks for.
+    fn check(&self, _model: &Model, _deployment: &Deployment) -> Vec<Diagnostic> {
+        Vec::new()
+    }
+
+    /// What it cannot do of what the spec as a whole asks for.
+    fn check_spec(&self, _model: &Model) -> Vec<Diagnostic> {
+        Vec::new()
+    }
+
+    /// The lines for a shell that apply `files`, once they are in `out`, to the `selected` nodes. Empty if `apply` does
+    /// that itself.
+    fn commands(&self, _model: &Model, _selected: &[AnyNode<'_>], _files: &[Artifact]) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Why none of its servers outlasts this edit of a spec, if none does.
+    fn replacement_reason(&self, _old: &Model, _new: &Model) -> Option<&'static str> {
+        None
+    }
+
+    /// The changes of a deployment, given by its first nodes, that applying the new files does not make.
+    fn manual_changes(&self, _old: &AnyNode<'_>, _new: &AnyNode<'_>) -> Vec<ManualChange> {
+        Vec::new()
+    }
+
+    /// What it takes to change a property. Only managed services have any.
+    fn cost(&self, _property: Property, _old: &Deployment, _new: &Deployment) -> Cost {
+        Cost::NewCache
+    }
+}
+
+/// What a managed service does to change a property of a cache.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cost {
+    /// The cache keeps its data. `how` is a few words such as "in place", and `note` what to know before.
+    InPlace { how: &'static str, note: Option<&'static str> },
+    /// It replaces the cache with an empty one.
+    NewCache,
+}
+
+/// A change that a platform refuses to make. The values are for display.
+#[derive(Debug, Clone)]
+pub struct ManualChange {
+    pub name: &'static str,
+    pub old: String,
+    pub new: String,
+    pub note: &'static str,
+}
+
+/// The code of a platform.
+///
+/// # Panics
+/// If a row of the built-in table has no backend, which a test rules out.
+pub fn backend(platform: Platform) -> &'static dyn Backend {
+    BACKENDS.into_iter().find(|backend| backend.platform() == platform).expect("every platform has a backend")
+}
+
+/// The row of the table with this name.
+pub(crate) fn row(name: &str) -> Platform {
+    Platform::named(name).expect("every backend has a row")
+}
+
+/// The backends that have any of these deployments, each with its own.
+pub(crate) fn by_platform<'m>(
+    deployments: impl IntoIterator<Item = &'m Deployment>,
+) -> Vec<(&'static dyn Backend, Vec<&'m Deployment>)> {
+    let mut groups: BTreeMap<Platform, Vec<&Deployment>> = BTreeMap::new();
+    for deployment in deployments {
+        groups.entry(deployment.platform()).or_default().push(deployment);
+    }
+    groups.into_iter().map(|(platform, deployments)| (backend(platform), deployments)).collect()
+}
+
+/// All nodes of these deployments.
+pub(crate) fn nodes<'m>(deployments: &[&'m Deployment]) -> Vec<AnyNode<'m>> {
+    let mut nodes = Vec::new();
+    for &deployment in deployments {
+        nodes.extend(deployment.nodes.iter().map(|node| AnyNode::new(deployment, node)));
+    }
+    nodes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_row_of_the_table_has_a_backend() {
+        assert_eq!(BACKENDS.map(Backend::platform).to_vec(), Platform::all().collect::<Vec<_>>());
+    }
+}

@@ -1,0 +1,69 @@
+//! Docker Compose: one compose.yaml, with a service for each node.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::spec::{Platform, Survives};
+use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_render::{Artifact, Renderer, Template, WORLD_READABLE_MODE};
+
+use crate::backend::{Backend, row};
+use crate::check::unsupported;
+use crate::containers::{self, project_name};
+
+const FILE: &str = "compose.yaml";
+
+/// Its row in the table of platforms.
+pub fn platform() -> Platform {
+    row("compose")
+}
+
+pub(crate) struct Compose;
+
+impl Backend for Compose {
+    fn platform(&self) -> Platform {
+        platform()
+    }
+
+    fn templates(&self) -> &'static [Template] {
+        &[("compose.yaml.j2", include_str!("../../../../templates/compose.yaml.j2"))]
+    }
+
+    fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
+        let workloads = containers::add_scripts(renderer, deployments);
+        let text = containers::render_manifest(renderer, platform(), "compose.yaml.j2", &workloads);
+        renderer.try_add_global(FILE, WORLD_READABLE_MODE, text);
+    }
+
+    fn check(&self, _: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+        let mut found = containers::check(deployment);
+        found.extend(survives(deployment));
+        found
+    }
+
+    fn commands(&self, _: &Model, selected: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
+        // The initial primaries come last, so that each hands over once.
+        let names = selected.iter().rev().map(|node| node.id().0.as_str());
+        let up = format!("docker compose -f out/{FILE} up --wait");
+        vec![
+            "# This starts what is missing.".to_owned(),
+            format!("{up} --no-recreate"),
+            "# This replaces changed containers one at a time, so that their replicas keep the data."
+                .to_owned(),
+            format!("for name in {}; do", names.collect::<Vec<_>>().join(" ")),
+            format!("    {up} --no-deps \"$name\" || break"),
+            "done".to_owned(),
+        ]
+    }
+
+    fn replacement_reason(&self, old: &Model, new: &Model) -> Option<&'static str> {
+        (project_name(old) != project_name(new)).then_some("the Compose project gets another name")
+    }
+}
+
+fn survives(deployment: &Deployment) -> Option<Diagnostic> {
+    let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
+    Some(unsupported(
+        survives.span,
+        "Compose runs all containers on one machine",
+        "write `survives = \"nothing\"`",
+    ))
+}

@@ -1,0 +1,110 @@
+//! What no platform with containers can do.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, SettingValue, Topology};
+use cachewright_servers::catalog::{Engine, Version};
+use cachewright_servers::value::Value;
+
+use crate::backend::nodes;
+use crate::check::unsupported;
+
+/// The first version that takes host names for replicas and sentinels, and that can pause writes.
+const OLDEST: Version = Version::new(6, 2, 0);
+/// Settings that need a host, and what replaces them.
+const HOST_SETTINGS: [(&str, &str); 11] = [
+    ("bind", "the address of a container changes"),
+    ("listen", "the address of a container changes"),
+    ("daemon", "the server must stay in the foreground"),
+    ("daemonize", "the server must stay in the foreground"),
+    ("logfile", "the platform collects the standard output"),
+    ("pidfile", "the platform tracks the process"),
+    ("supervised", "the container has a probe instead"),
+    ("syslog-enabled", "the platform collects the standard output"),
+    ("unix-socket", "clients connect over the network"),
+    ("unixsocket", "clients connect over the network"),
+    ("user", "declare ACL users under `users`; the container runs as the user of the image"),
+];
+/// What templates/container.sh cannot do without.
+const SCRIPT_COMMANDS: [&str; 3] = ["client", "cluster", "info"];
+
+pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
+    let nodes = nodes(&[deployment]);
+    let mut found: Vec<Diagnostic> = nodes.iter().flat_map(settings).collect();
+    found.extend(nodes.first().and_then(version));
+    if deployment.is_server() {
+        found.extend(login(deployment));
+        found.extend(restart(deployment));
+    }
+    found
+}
+
+fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
+    let (platform, mut found) = (node.platform().title(), Vec::new());
+    let setting = |name| node.setting(name);
+    for (name, reason) in HOST_SETTINGS {
+        let setting = setting(name)
+            .filter(|setting| node.config().is_none_or(|config| !config.deployment.is_default(setting)));
+        found.extend(setting.and_then(|setting| setting.origin.span()).map(|span| {
+            unsupported(span, format!("`{name}` does not work on {platform}"), format!("remove it: {reason}"))
+        }));
+    }
+    if let Some((SettingValue::Values(renames), Some(span))) =
+        setting("rename-command").map(|setting| (&setting.value, setting.origin.span()))
+    {
+        let is_renamed = |command: &&str| {
+            renames.iter().any(|rename| matches!(rename, Value::Args(args) if args.first().is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))))
+        };
+        found.extend(SCRIPT_COMMANDS.into_iter().find(is_renamed).map(|command| {
+            let title = format!("the scripts on {platform} need the command `{}`", command.to_uppercase());
+            unsupported(span, title, "keep its name, and take it away from the users of the application")
+        }));
+    }
+    found
+}
+
+fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let target = node.target();
+    let span = node.config()?.deployment.version_span;
+    if target.engine != Engine::Redis || target.versions.first >= OLDEST {
+        return None;
+    }
+    let title = format!(
+        "Redis {} cannot follow the changing addresses on {}",
+        target.versions,
+        node.platform().title()
+    );
+    Some(unsupported(span, title, "raise `version` to 6.2 or later"))
+}
+
+/// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.
+fn restart(deployment: &Deployment) -> Option<Diagnostic> {
+    let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
+    let is_stuck = matches!(deployment.topology, Topology::Replicated { .. })
+        && deployment.has_replicas()
+        && !deployment.is_cache()
+        && !config.persists()?;
+    if !is_stuck {
+        return None;
+    }
+    Some(unsupported(
+        config.setting_or_node_span("save"),
+        format!(
+            "the primary of `{}` saves nothing, so its container cannot restart with data",
+            deployment.name.value
+        ),
+        "let it save, use `topology = \"sentinel\"`, or declare `purpose = \"cache\"` to start empty",
+    ))
+}
+
+fn login(deployment: &Deployment) -> Option<Diagnostic> {
+    if deployment.container_login().is_some() {
+        return None;
+    }
+    // What a user with invalid rules may run is unknown.
+    if deployment.users.iter().any(|user| !user.rules_valid) {
+        return None;
+    }
+    let title = format!("the probes of `{}` have no user that may run `INFO`", deployment.name.value);
+    let help = "add `observer = { user = \"observer\", password = { env = \"OBSERVER_PASSWORD\" } }`";
+    Some(unsupported(deployment.name.span, title, help))
+}

@@ -1,0 +1,82 @@
+//! What platforms with containers share. The containers run on the same node files as hosts do, through
+//! templates/container.sh.
+
+mod limits;
+mod variables;
+mod workloads;
+
+use cachewright_model::spec::Platform;
+use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_render::{RenderErrorKind, Renderer, SCRIPT_MODE, start_script};
+use cachewright_servers::catalog::Engine;
+use serde::Serialize;
+
+pub(crate) use self::limits::check;
+pub(crate) use self::workloads::{Workload, workloads};
+use crate::backend::nodes;
+
+const SCRIPT_FILE: &str = "container.sh";
+/// For the handover, and a last save of about 25 GB.
+const STOP_SECONDS: u32 = 300;
+
+/// The context of the templates.
+#[derive(Serialize)]
+struct Context<'a> {
+    spec: &'a str,
+    /// The Compose project.
+    project: &'a str,
+    namespace: &'a str,
+    /// The Kubernetes Secret with all passwords and files.
+    secret: &'a str,
+    stop_seconds: u32,
+    zones: Option<usize>,
+    workloads: &'a [Workload],
+}
+
+/// The name of the Compose project and of the Kubernetes Secret.
+pub(crate) fn project_name(model: &Model) -> String {
+    model.name.to_ascii_lowercase().replace(['.', '_'], "-").trim_end_matches('-').to_owned()
+}
+
+/// The official image, unless the spec names another.
+pub fn image(node: &AnyNode<'_>) -> String {
+    let target = node.target();
+    let repository = if target.engine == Engine::Valkey { "valkey/valkey" } else { target.engine.name() };
+    let declared = node.container().and_then(|container| container.image.as_ref());
+    declared.map_or_else(|| format!("{repository}:{}", target.versions), |image| image.value.clone())
+}
+
+/// Adds the scripts and their variables, and returns the workloads that run them.
+pub(crate) fn add_scripts(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) -> Vec<Workload> {
+    let nodes = nodes(deployments);
+    for node in &nodes {
+        variables::emit(renderer, node);
+    }
+    // memcached runs without the scripts, and two platforms in one spec share them.
+    let needs_scripts = deployments.iter().any(|deployment| !deployment.is_memcached());
+    if needs_scripts && renderer.files().iter().all(|file| file.path != SCRIPT_FILE) {
+        renderer.add_global(SCRIPT_FILE, SCRIPT_MODE, workloads::SCRIPT);
+        renderer.add_global("start.sh", SCRIPT_MODE, start_script::SCRIPT);
+    }
+    workloads(renderer.model, &nodes, renderer.files())
+}
+
+/// Renders a template of `platform` that describes these workloads.
+pub(crate) fn render_manifest(
+    renderer: &Renderer<'_>,
+    platform: Platform,
+    template: &str,
+    workloads: &[Workload],
+) -> Result<String, RenderErrorKind> {
+    let (model, project) = (renderer.model, &project_name(renderer.model));
+    let context = Context {
+        spec: &model.name,
+        project,
+        namespace: model.namespace.as_ref().map_or("", |name| &name.value),
+        secret: project,
+        stop_seconds: STOP_SECONDS,
+        zones: platform.capabilities().zones,
+        workloads,
+    };
+    renderer.render_template(template, context)
+}

@@ -1,0 +1,91 @@
+//! Amazon ElastiCache, through Terraform. Its versions, node types and parameters are in `schemas/elasticache.toml`.
+
+mod terraform;
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::spec::Platform;
+use cachewright_model::{AnyNode, Deployment, Model, Property};
+use cachewright_render::{Artifact, Renderer, Template};
+use cachewright_servers::catalog::Engine;
+
+use crate::backend::{Backend, Cost, row};
+use crate::check::unsupported;
+use crate::managed::{self, UserLimits};
+
+const USERS: UserLimits = UserLimits {
+    max_passwords: 2,
+    can_deny_blocked_commands: false,
+    needs_password: |deployment, _| deployment.target.engine == Engine::Valkey,
+};
+/// The first major version that can turn on TLS for an existing cache.
+const TLS_IN_PLACE_SINCE: u8 = 7;
+
+/// Its row in the table of platforms.
+pub fn platform() -> Platform {
+    row("elasticache")
+}
+
+pub(crate) struct Elasticache;
+
+impl Backend for Elasticache {
+    fn platform(&self) -> Platform {
+        platform()
+    }
+
+    fn templates(&self) -> &'static [Template] {
+        &[("elasticache.tf.j2", include_str!("../../../../templates/elasticache.tf.j2"))]
+    }
+
+    fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
+        terraform::emit(renderer, deployments);
+    }
+
+    fn check(&self, model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+        managed::check(model, deployment, &USERS, |_| Vec::from_iter(login_without_tls(deployment)))
+    }
+
+    fn commands(&self, model: &Model, _: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
+        let deployments = model.servers().filter(|deployment| deployment.platform() == platform());
+        let passwords: BTreeSet<String> =
+            deployments.flat_map(Deployment::passwords).map(terraform::terraform_variable).collect();
+        let mut variables = vec!["subnet_group_name".to_owned(), "security_group_ids".to_owned()];
+        variables.extend(passwords);
+        vec![
+            "# Use `out` as a module, so that the state stays outside of it. It needs these variables:"
+                .to_owned(),
+            format!("# {}", variables.join(", ")),
+            "terraform init && terraform apply".to_owned(),
+        ]
+    }
+
+    fn cost(&self, property: Property, old: &Deployment, new: &Deployment) -> Cost {
+        let Cost::InPlace { how, note } = managed::cost(property, old, new) else { return Cost::NewCache };
+        match property {
+            Property::Topology => Cost::NewCache,
+            Property::NodeType if old.has_data_tiering() != new.has_data_tiering() => Cost::NewCache,
+            Property::Tls if old.target.versions.first.major < TLS_IN_PLACE_SINCE => Cost::NewCache,
+            Property::Tls => Cost::InPlace {
+                how: "in two steps",
+                note: Some("go through `transit_encryption_mode = \"preferred\"` and move the clients"),
+            },
+            Property::Version | Property::NodeType => {
+                Cost::InPlace { how: "in place, with a failover", note }
+            }
+            _ => Cost::InPlace { how, note },
+        }
+    }
+}
+
+fn login_without_tls(deployment: &Deployment) -> Option<Diagnostic> {
+    let tls = deployment.spec.managed.as_ref()?.tls.filter(|tls| !tls.value)?;
+    if deployment.users.is_empty() && deployment.shared_settings.get("requirepass").is_none() {
+        return None;
+    }
+    Some(unsupported(
+        tls.span,
+        "ElastiCache only has users and passwords with TLS",
+        "turn on encryption in transit",
+    ))
+}

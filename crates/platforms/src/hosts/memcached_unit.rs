@@ -1,0 +1,92 @@
+//! systemd units of memcached.
+
+use cachewright_diagnostic::escape::comment_text;
+use cachewright_model::{AnyNode, Deployment, Node, Service};
+use cachewright_render::memcached::option_value;
+use cachewright_render::{RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, start_stamp};
+use cachewright_servers::text::systemd::{escape_value, quote_exec};
+use serde::Serialize;
+
+use super::unit::{FIRST_UNPRIVILEGED_PORT, Privileges, unit_label};
+
+/// The default of `conn-limit` (`settings_init` in memcached.c).
+const DEFAULT_CONN_LIMIT: u64 = 1024;
+
+/// The context of `memcached.service.j2`. Commands, paths and the description are quoted as systemd reads them.
+#[derive(Debug, Clone, Serialize)]
+struct MemcachedUnit<'a> {
+    file: &'a str,
+    spec: &'a str,
+    node: &'a str,
+    deployment: &'a str,
+    description: &'a str,
+    label: String,
+    stamp: String,
+    daemon: bool,
+    pid_file: Option<String>,
+    user: &'a str,
+    /// `None` for the primary group of the user.
+    group: Option<&'a str>,
+    /// `ExecStart=`.
+    start: &'a str,
+    /// `LimitNOFILE=`.
+    files: u64,
+    lock_memory: bool,
+    dirs: UnitDirs,
+    privileges: Privileges,
+}
+
+/// The unit of one server, started with these arguments.
+pub(super) fn render_unit(
+    renderer: &Renderer<'_>,
+    deployment: &Deployment,
+    node: &Node,
+    file: &str,
+    args: &[String],
+) -> Result<String, RenderErrorKind> {
+    let unrepresentable = |what: &str| {
+        let what = what.to_owned();
+        move |cause| RenderErrorKind::unrepresentable(what, cause)
+    };
+    let mut start = deployment.service.binary.clone();
+    for arg in args {
+        start.push(' ');
+        start.push_str(&quote_exec(arg).map_err(unrepresentable(arg))?);
+    }
+    // memcached refuses to run as root without this option.
+    if matches!(deployment.service.user.as_str(), "root" | "0") && option_value(node, "user").is_none() {
+        start.push_str(" --user=root");
+    }
+    let pid_file = option_value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
+    let connections =
+        option_value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
+    let has_option = |name: &str| node.overrides.get(name).is_some();
+    let description = format!("memcached {} on port {}", comment_text(&deployment.name), node.port);
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&deployment.name));
+    let description = escape_value(&description).map_err(unrepresentable("the description"))?;
+    let pid_file = pid_file.transpose().map_err(unrepresentable("pidfile"))?;
+    let dirs =
+        node_dirs(renderer.model, &AnyNode::new(deployment, node)).map_err(unrepresentable("a path"))?;
+    let data = MemcachedUnit {
+        file,
+        spec: &spec,
+        node: &comment_text(&node.id.0),
+        deployment: &name,
+        description: &description,
+        label: unit_label(renderer.model, &AnyNode::new(deployment, node)),
+        stamp: start_stamp(renderer.model, &AnyNode::new(deployment, node)),
+        daemon: has_option("daemon"),
+        pid_file,
+        user: &deployment.service.user,
+        group: deployment.service.group.as_deref(),
+        start: &start,
+        files: connections.max(Service::MIN_OPEN_FILES),
+        lock_memory: has_option("lock-memory"),
+        dirs,
+        privileges: Privileges {
+            low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),
+            modules: false,
+        },
+    };
+    renderer.render_template("memcached.service.j2", data)
+}

@@ -1,0 +1,55 @@
+//! Machines with systemd: units, kernel settings, and the script that forms a cluster. `apply` installs them over ssh.
+
+mod cluster_script;
+mod memcached;
+mod memcached_unit;
+mod sysconfig;
+mod sysctl;
+#[cfg(test)]
+mod tests;
+mod unit;
+
+use cachewright_model::Deployment;
+use cachewright_model::spec::Platform;
+use cachewright_render::{Renderer, Template};
+
+use crate::backend::{Backend, nodes, row};
+
+/// Its row in the table of platforms.
+pub fn platform() -> Platform {
+    row("hosts")
+}
+
+pub(crate) struct Hosts;
+
+impl Backend for Hosts {
+    fn platform(&self) -> Platform {
+        platform()
+    }
+
+    fn templates(&self) -> &'static [Template] {
+        &[
+            ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2")),
+            ("hardening.service.j2", include_str!("../../../../templates/hardening.service.j2")),
+            ("memcached.conf.j2", include_str!("../../../../templates/memcached.conf.j2")),
+            ("memcached.service.j2", include_str!("../../../../templates/memcached.service.j2")),
+            ("memcached.sysconfig.j2", include_str!("../../../../templates/memcached.sysconfig.j2")),
+            ("server.service.j2", include_str!("../../../../templates/server.service.j2")),
+            ("sysctl.conf.j2", include_str!("../../../../templates/sysctl.conf.j2")),
+        ]
+    }
+
+    fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
+        for deployment in deployments {
+            cluster_script::emit(renderer, deployment);
+        }
+        let sysctl = sysctl::SysctlFiles::new(renderer.model);
+        for node in nodes(deployments) {
+            match node.config() {
+                Some(config) => unit::add(renderer, &node, &config),
+                None => memcached::add(renderer, node.deployment, node.node),
+            }
+            sysctl.add(renderer, &node.group_dir(), node.id(), node.host());
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! sysctl.conf: the kernel settings that the servers of a machine need, and those that the spec declares.
+//!
+//! All servers of a machine install their file in the same directory, and the last value of a setting wins. So the files
+//! are the same for all nodes of a machine.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::escape::comment_text;
+use cachewright_model::{EffectiveConfig, Host, HostId, Model, Node, NodeId};
+use cachewright_render::memcached::option_value;
+use cachewright_render::{
+    FileLocation, InstallPolicy, RenderErrorKind, Renderer, WORLD_READABLE_MODE, number_setting,
+};
+use cachewright_servers::text::sysctl::{to_dotted_name, write_setting};
+use serde::Serialize;
+
+const FILE: &str = "sysctl.conf";
+/// The kernel's default since 5.4 (`SOMAXCONN` in linux/socket.h; ip-sysctl.rst): never lowered here.
+const DEFAULT_SOMAXCONN: u64 = 4096;
+/// The default of `listen-backlog` (`settings_init` in memcached.c).
+const MEMCACHED_BACKLOG: u64 = 1024;
+
+/// The context of `sysctl.conf.j2`.
+#[derive(Debug, Clone, Serialize)]
+struct SysctlContext<'a> {
+    spec: &'a str,
+    host: &'a str,
+    /// The settings, each with its reason above it.
+    settings: &'a str,
+    /// Whether a server of the machine does not disable transparent huge pages itself.
+    huge_pages: bool,
+}
+
+/// What the servers of one machine need from the kernel.
+#[derive(Debug, Clone, Default)]
+struct KernelRequirements<'m> {
+    /// The largest listen backlog, and its deployment.
+    backlog: Option<(u64, &'m str)>,
+    /// A deployment whose servers fork.
+    forking_deployment: Option<&'m str>,
+    /// Whether any server does not disable transparent huge pages itself.
+    huge_pages: bool,
+}
+
+impl<'m> KernelRequirements<'m> {
+    fn require_backlog(&mut self, length: u64, deployment: &'m str) {
+        let takes_precedence =
+            |(other, other_deployment): (u64, &str)| (other, deployment) > (length, other_deployment);
+        if !self.backlog.is_some_and(takes_precedence) {
+            self.backlog = Some((length, deployment));
+        }
+    }
+
+    fn require_overcommit(&mut self, name: &'m str) {
+        self.forking_deployment = Some(self.forking_deployment.map_or(name, |other| other.min(name)));
+    }
+}
+
+/// The needs of each machine, by address.
+pub(super) struct SysctlFiles<'m> {
+    model: &'m Model,
+    needs: BTreeMap<&'m str, KernelRequirements<'m>>,
+}
+
+impl<'m> SysctlFiles<'m> {
+    /// Hosts with the same address are one machine.
+    pub(super) fn new(model: &'m Model) -> Self {
+        let mut needs: BTreeMap<&str, KernelRequirements<'_>> = BTreeMap::new();
+        for deployment in model.servers() {
+            let name = deployment.name.value.as_str();
+            for node in &deployment.nodes {
+                let server = EffectiveConfig::new(deployment, node);
+                let machine = needs.entry(model.machine_address(node.host)).or_default();
+                machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
+                machine.require_overcommit(name);
+                machine.huge_pages |= !server.bool_equals("disable-thp", true);
+            }
+        }
+        for set in model.sentinel_sets() {
+            for sentinel in &set.nodes {
+                let server = EffectiveConfig::new(set, sentinel);
+                let machine = needs.entry(model.machine_address(sentinel.host)).or_default();
+                machine
+                    .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);
+            }
+        }
+        for deployment in model.memcached() {
+            for node in &deployment.nodes {
+                needs
+                    .entry(model.machine_address(node.host))
+                    .or_default()
+                    .require_backlog(backlog(node), &deployment.name);
+            }
+        }
+        SysctlFiles { model, needs }
+    }
+
+    pub(super) fn add(&self, renderer: &mut Renderer<'_>, dir: &str, node: &NodeId, host: HostId) {
+        let location = FileLocation { dir, node: Some(node), file: FILE };
+        let needs = self.needs.get(self.model.machine_address(host)).cloned().unwrap_or_default();
+        match render_sysctl_conf(renderer, self.model.host(host), &needs) {
+            Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
+            Err(error) => renderer.add_error(location, error),
+        }
+    }
+}
+
+fn backlog(node: &Node) -> u64 {
+    option_value(node, "listen-backlog").and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
+}
+
+fn render_sysctl_conf(
+    renderer: &Renderer<'_>,
+    host: &Host,
+    needs: &KernelRequirements<'_>,
+) -> Result<String, RenderErrorKind> {
+    let mut settings: BTreeMap<String, (String, String)> = BTreeMap::new();
+    if let Some(name) = needs.forking_deployment {
+        // linuxOvercommitMemoryWarning in server.c and syscheck.c.
+        let reason = format!(
+            "{name} forks for snapshots and replicas, which the kernel may refuse although the copy needs little memory; the server warns without this"
+        );
+        settings.insert("vm.overcommit_memory".to_owned(), ("1".to_owned(), reason));
+    }
+    if let Some((length, name)) = needs.backlog {
+        // checkTcpBacklogSettings in server.c; listen(2).
+        let reason = format!(
+            "This limits the listen backlog, which is {length} for {name}; the kernel's default is {DEFAULT_SOMAXCONN}"
+        );
+        let length = length.max(DEFAULT_SOMAXCONN).to_string();
+        settings.insert("net.core.somaxconn".to_owned(), (length, reason));
+    }
+    for (name, value) in host.spec.sysctl.iter().flat_map(|sysctl| &sysctl.value.0) {
+        let wanted = settings.get(&to_dotted_name(name)).filter(|(wanted, _)| *wanted != value.value);
+        let reason = match wanted {
+            Some((wanted, _)) => format!("Declared for the host in the spec; its servers want {wanted}"),
+            None => "Declared for the host in the spec".to_owned(),
+        };
+        settings.insert(to_dotted_name(name), (value.value.clone(), reason));
+    }
+    let mut lines = String::new();
+    for (name, (value, reason)) in &settings {
+        let line = write_setting(name, value).map_err(|cause| {
+            RenderErrorKind::unrepresentable(format!("sysctl {}", comment_text(name)), cause)
+        })?;
+        lines.extend(["\n# ", &comment_text(reason), ".\n", &line, "\n"]);
+    }
+    let (spec, name) = (comment_text(&renderer.model.name), comment_text(&host.name));
+    let data = SysctlContext { spec: &spec, host: &name, settings: &lines, huge_pages: needs.huge_pages };
+    renderer.render_template("sysctl.conf.j2", data)
+}

@@ -1,0 +1,139 @@
+//! systemd units of servers and sentinels.
+
+use cachewright_diagnostic::escape::comment_text;
+use cachewright_model::{AnyNode, EffectiveConfig, Model, Service};
+use cachewright_render::{
+    FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
+    node_dirs, number_setting, service_type, start_stamp,
+};
+use cachewright_servers::catalog::Modules;
+use cachewright_servers::text::systemd::{escape_value, quote_exec};
+use serde::Serialize;
+
+/// Lower ports need `CAP_NET_BIND_SERVICE`.
+pub(super) const FIRST_UNPRIVILEGED_PORT: u64 = 1024;
+/// `DefaultTimeoutStopSec=` of systemd.
+const DEFAULT_STOP_SECONDS: u64 = 90;
+/// The time that a server gets to exit after it has waited for its replicas.
+const STOP_MARGIN_SECONDS: u64 = 30;
+
+/// The context of `server.service.j2`. Commands, paths and the description are quoted as systemd reads them.
+#[derive(Debug, Clone, Serialize)]
+struct ServerUnit<'a> {
+    file: &'a str,
+    spec: &'a str,
+    node: &'a str,
+    /// A description of the deployment or Sentinel set, for the header.
+    what: &'a str,
+    description: &'a str,
+    /// `notify`, `forking` or `exec`.
+    kind: &'a str,
+    label: String,
+    stamp: String,
+    user: &'a str,
+    /// `None` for the primary group of the user.
+    group: Option<&'a str>,
+    /// The command that prepares the working files.
+    prepare: &'a str,
+    /// `ExecStart=`.
+    start: &'a str,
+    dirs: UnitDirs,
+    /// Seconds it may take to stop, or `infinity`.
+    stop: Option<String>,
+    /// Whether it saves before it stops.
+    saves: bool,
+    /// `LimitNOFILE=`.
+    files: u64,
+    /// `maxclients`.
+    clients: u64,
+    privileges: Privileges,
+    sentinel: bool,
+}
+
+/// Exceptions from the hardening of a unit.
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct Privileges {
+    /// Whether it listens on a port below 1024.
+    pub(super) low_port: bool,
+    /// Whether it loads modules, which may generate code at run time.
+    pub(super) modules: bool,
+}
+
+pub(super) fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &EffectiveConfig<'_>) {
+    let layout = NodeLayout::new(renderer.model, node);
+    let location = FileLocation { dir: &node.group_dir(), node: Some(node.id()), file: &layout.unit };
+    match render_unit(renderer, node, config, &layout) {
+        Ok(text) => renderer.add(location, InstallPolicy::Replace, WORLD_READABLE_MODE, text, Vec::new()),
+        Err(error) => renderer.add_error(location, error),
+    }
+}
+
+fn render_unit(
+    renderer: &Renderer<'_>,
+    node: &AnyNode<'_>,
+    config: &EffectiveConfig<'_>,
+    layout: &NodeLayout,
+) -> Result<String, RenderErrorKind> {
+    let (model, service, is_sentinel) = (renderer.model, node.service(), node.deployment.is_sentinel());
+    let word = |what: &str, word: &str| {
+        quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
+    };
+    let file = word("dir", &layout.working_file().unwrap_or_default())?;
+    let (name, engine) = (comment_text(node.group_name()), node.target().engine.title());
+    let (what, role) = if is_sentinel { (format!("the set {name}"), " Sentinel of") } else { (name, "") };
+    let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node().port));
+    let bus_links = config.deployment.cluster_bus_connections();
+    let clients = number_setting(config, "maxclients").unwrap_or_default();
+    let saves = saves_on_shutdown(config) && !is_sentinel;
+    let data = ServerUnit {
+        file: &layout.unit,
+        spec: &comment_text(&model.name),
+        node: &comment_text(&node.id().0),
+        what: &what,
+        description: &description
+            .map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))?,
+        label: unit_label(model, node),
+        stamp: start_stamp(model, node),
+        kind: service_type(config),
+        user: &service.user,
+        group: service.group.as_deref(),
+        prepare: &word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
+        start: &[service.binary.as_str(), " ", &file, if is_sentinel { " --sentinel" } else { "" }].concat(),
+        dirs: node_dirs(model, node).map_err(|cause| RenderErrorKind::unrepresentable("dir", cause))?,
+        // After a timeout, systemd would kill the server in the middle of its last save.
+        stop: if saves { Some("infinity".to_owned()) } else { stop_timeout(config) },
+        saves,
+        files: (clients + Service::RESERVED_FDS + bus_links).max(Service::MIN_OPEN_FILES),
+        clients,
+        privileges: privileges(config),
+        sentinel: is_sentinel,
+    };
+    renderer.render_template("server.service.j2", data)
+}
+
+fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
+    let ports =
+        ["port", "tls-port", "cluster-port"].map(|name| number_setting(server, name).unwrap_or_default());
+    let modules =
+        server.deployment.target.build.modules != Modules::NONE || server.setting("loadmodule").is_some();
+    Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
+}
+
+/// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
+fn saves_on_shutdown(server: &EffectiveConfig<'_>) -> bool {
+    let on_sigterm = |word| server.has_flag("shutdown-on-sigterm", word);
+    on_sigterm("save") || (server.saves_snapshots() && !on_sigterm("nosave"))
+}
+
+/// A longer timeout than systemd's default, if the server may wait longer for its replicas.
+fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
+    let wait = number_setting(server, "shutdown-timeout")?;
+    let needed = wait + STOP_MARGIN_SECONDS;
+    if needed > DEFAULT_STOP_SECONDS { Some(needed.to_string()) } else { None }
+}
+
+/// The value of `X-Cachewright=` in a unit, by which `apply` recognizes it after the node has left the spec.
+pub(super) fn unit_label(model: &Model, node: &AnyNode<'_>) -> String {
+    let ports: Vec<String> = node.ports().iter().map(u16::to_string).collect();
+    format!("{} {} {} {}", model.name, node.group_dir(), node.id(), ports.join(" "))
+}

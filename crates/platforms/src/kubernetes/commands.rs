@@ -1,0 +1,35 @@
+//! The `kubectl` commands that create the Secret and apply the manifests.
+
+use std::collections::BTreeSet;
+
+use cachewright_model::{AnyNode, Model};
+use cachewright_render::Artifact;
+
+use crate::commands::word;
+use crate::containers::{project_name, workloads};
+
+/// `nodes` are all that run on Kubernetes, because they share one Secret.
+pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) -> Vec<String> {
+    let workloads = workloads(model, nodes, files);
+    let namespace = model.namespace.as_ref().map_or("", |name| &name.value);
+    let variables: BTreeSet<&String> = workloads.iter().flat_map(|workload| &workload.variables).collect();
+    let paths = workloads
+        .iter()
+        .flat_map(|workload| &workload.host_files)
+        .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
+    // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.
+    let required: Vec<String> = variables.iter().map(|name| format!("\"${{{name}:?}}\"")).collect();
+    let guard = if required.is_empty() { String::new() } else { format!(": {} &&\n  ", required.join(" ")) };
+    let variables = variables.into_iter().map(|name| format!("--from-file={name}=<(printf %s \"${name}\")"));
+    let sources: Vec<String> = variables.chain(paths.collect::<BTreeSet<_>>()).collect();
+    let mut lines = vec!["# The first time:".to_owned(), format!("kubectl create namespace {namespace}")];
+    if !sources.is_empty() {
+        lines.push(format!(
+            "{guard}kubectl -n {namespace} create secret generic {} \\\n      {}",
+            project_name(model),
+            sources.join(" \\\n      ")
+        ));
+    }
+    lines.extend(["# Every time:".to_owned(), "kubectl apply -k out".to_owned()]);
+    lines
+}

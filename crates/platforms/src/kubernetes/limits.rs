@@ -1,0 +1,105 @@
+//! What Kubernetes cannot do.
+
+use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig};
+use cachewright_servers::value::format_size_rounded;
+
+use crate::backend::nodes;
+use crate::check::unsupported;
+use crate::containers;
+
+/// A longer StatefulSet gets no pods, because a label has its name and a hash.
+const MAX_WORKLOAD_NAME: usize = 52;
+const MAX_DNS_LABEL: usize = 63;
+
+pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
+    let mut found = Vec::new();
+    // These are about a whole StatefulSet.
+    for workload in nodes(&[deployment]).chunk_by(|a, b| a.workload() == b.workload()) {
+        found.extend([names, volume, memcached_nodes].into_iter().filter_map(|check| check(&workload[0])));
+    }
+    found.extend(containers::check(deployment));
+    if deployment.is_server() {
+        found.extend(ports(deployment));
+    }
+    found
+}
+
+/// A label as RFC 1035 defines it.
+fn is_dns_label(name: &str, max_length: usize) -> bool {
+    name.len() <= max_length
+        && name.starts_with(|c: char| c.is_ascii_lowercase())
+        && !name.ends_with('-')
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+}
+
+fn names(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let is_valid =
+        is_dns_label(&node.group_dir(), MAX_DNS_LABEL) && is_dns_label(node.workload(), MAX_WORKLOAD_NAME);
+    if is_valid {
+        return None;
+    }
+    let help =
+        format!("use up to {MAX_WORKLOAD_NAME} lowercase letters, digits and `-`, and begin with a letter");
+    Some(unsupported(
+        node.group_name().span,
+        format!("`{}` cannot be the name of a StatefulSet", node.workload()),
+        help,
+    ))
+}
+
+pub(super) fn namespace(name: &Spanned<String>) -> Option<Diagnostic> {
+    if is_dns_label(name, MAX_DNS_LABEL) {
+        return None;
+    }
+    let title = format!("`{}` cannot be a Kubernetes namespace", name.value.escape_debug());
+    Some(unsupported(name.span, title, "set `namespace` to lowercase letters, digits and `-`"))
+}
+
+/// A save, a rewrite or a full sync writes the new file before it removes the old one.
+fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let deployment = node.deployment;
+    if !deployment.is_server() {
+        return None;
+    }
+    let config = deployment.config_for(node.node);
+    let (size, needed) = (node.volume_size()?, config.bytes("maxmemory")?.saturating_mul(2));
+    let declared = node.container().and_then(|container| container.volume_size);
+    if size >= needed {
+        return None;
+    }
+    let writes_to_volume = config.persists()? || deployment.has_replicas();
+    if !writes_to_volume {
+        return None;
+    }
+    let span = declared.map_or_else(|| config.setting_or_node_span("maxmemory"), |size| size.span);
+    let title = format!(
+        "a volume of {} cannot hold two copies of the data of `{}`",
+        format_size_rounded(size),
+        deployment.name.value
+    );
+    Some(unsupported(
+        span,
+        title,
+        format!("write `container.volume-size = \"{}gb\"` or more", needed.div_ceil(1 << 30)),
+    ))
+}
+
+fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    if !node.deployment.is_memcached() {
+        return None;
+    }
+    let entry = node.deployment.spec.nodes.entries().next()?;
+    Some(unsupported(
+        entry.name.span,
+        "all memcached pods of a StatefulSet have the same options",
+        "declare another deployment for this server",
+    ))
+}
+
+fn ports(deployment: &Deployment) -> Option<Diagnostic> {
+    let first = deployment.nodes.first()?;
+    let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
+    let span = EffectiveConfig::new(deployment, other).setting_or_node_span("port");
+    Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
+}

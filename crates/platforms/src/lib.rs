@@ -1,0 +1,71 @@
+//! One directory for each platform, with its files, its limits, its commands and the cost of a change.
+//!
+//! What a platform can do is data: `schemas/platforms.toml`, read through [`Platform`](cachewright_model::spec::Platform).
+//! What is not data is behind [`Backend`]. Other crates use only those two, and never a platform's name. The exception is
+//! a reader of a platform's files, which says what it has read with a function such as [`compose::platform`].
+//!
+//! [`render_all`] and [`render_file`] render a checked model, [`check()`] finds what its platforms cannot do, and
+//! [`commands()`] says how to apply the result.
+//!
+//! ```
+//! use std::path::Path;
+//!
+//! use cachewright_diagnostic::Diagnostics;
+//! use cachewright_model::spec::{self, MemoryFiles};
+//! use cachewright_model::{Checked, lower_layers};
+//! use cachewright_platforms::render_file;
+//! use cachewright_render::RenderOptions;
+//!
+//! let text = r#"
+//! format = 1
+//! name = "shop"
+//!
+//! [hosts]
+//! cache-a = { address = "127.0.0.1" }
+//!
+//! [redis.sessions]
+//! version = "7.2"
+//! topology = "standalone"
+//! hosts = ["cache-a"]
+//! config = { hz = 20 }
+//! "#;
+//! // Commands get their model from `cachewright_lint::compile`, which also runs the rules.
+//! let files = MemoryFiles::new(&[("shop.toml", text)]);
+//! let mut diagnostics = Diagnostics::default();
+//! let mut layers = spec::load(Path::new("shop.toml"), &files, &mut diagnostics);
+//! let model = lower_layers(&mut layers, None, |_| (), &mut diagnostics).unwrap();
+//! let model = Checked::new(model, &diagnostics).unwrap();
+//!
+//! let conf = render_file(&model, &RenderOptions::default(), "sessions/cache-a/redis.conf").unwrap().unwrap();
+//! assert!(String::from_utf8_lossy(&conf.bytes).lines().any(|line| line == "hz 20"));
+//! ```
+//!
+//! # Modules
+//!
+//! | module | contains |
+//! |---|---|
+//! | [`hosts`] | systemd units, kernel settings, and `bootstrap.sh` |
+//! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
+//! | [`elasticache`], [`redis_cloud`] | Terraform, and request bodies; `managed` has what they share |
+//! | `backend` | the trait, and the list of platforms |
+//! | `files`, `check`, `commands` | go through the platforms of a model |
+
+mod backend;
+mod check;
+mod commands;
+pub mod compose;
+mod containers;
+pub mod elasticache;
+mod files;
+pub mod hosts;
+pub mod kubernetes;
+mod managed;
+pub mod redis_cloud;
+#[cfg(test)]
+mod tests;
+
+pub use self::backend::{Backend, Cost, ManualChange, backend};
+pub use self::check::check;
+pub use self::commands::commands;
+pub use self::containers::image;
+pub use self::files::{render_all, render_file};

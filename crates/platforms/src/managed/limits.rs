@@ -1,0 +1,162 @@
+//! What no managed service can do, and the limits that its table has.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::spec::Survives;
+use cachewright_model::{Deployment, Managed, Model, Topology, User};
+use cachewright_servers::text::acl::AclRule;
+
+use crate::check::unsupported;
+
+/// What a service accepts in a user.
+pub(crate) struct UserLimits {
+    pub max_passwords: usize,
+    /// Whether a rule may take away a command that the service blocks anyway.
+    pub can_deny_blocked_commands: bool,
+    /// Whether the service refuses `nopass` for this user.
+    pub needs_password: fn(&Deployment, &User) -> bool,
+}
+
+/// `check_own` finds what only this service cannot do.
+pub(crate) fn check(
+    model: &Model,
+    deployment: &Deployment,
+    limits: &UserLimits,
+    check_own: impl FnOnce(&Managed) -> Vec<Diagnostic>,
+) -> Vec<Diagnostic> {
+    let (name, title) = (&deployment.name, deployment.platform().title());
+    if deployment.is_sentinel() {
+        let help = format!("remove them; in a layer, write `sentinels.unset = [\"{}\"]`", name.value);
+        return vec![unsupported(name.span, format!("{title} has no sentinels"), help)];
+    }
+    if deployment.is_memcached() {
+        let title = format!("cachewright does not support memcached on {title}");
+        return vec![unsupported(name.span, title, "give this deployment another `platform`")];
+    }
+    // Lowering has reported a version that the service lacks.
+    let Some(managed) = &deployment.managed else { return Vec::new() };
+    let mut found = topology(deployment, managed);
+    if model.has_spec {
+        found.extend(self::name(deployment, managed));
+    }
+    found.extend(deployment.users.iter().flat_map(|user| self::user(deployment, managed, user, limits)));
+    found.extend(check_own(managed));
+    found.into_iter().map(|diagnostic| diagnostic.note(managed.service.source_note())).collect()
+}
+
+fn topology(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
+    let (spec, service, mut found) = (&deployment.spec, managed.service, Vec::new());
+    let (title, name) = (&service.title, deployment.name.span);
+    match deployment.topology {
+        Topology::Sentinel { .. } => found.push(unsupported(
+            spec.topology.map_or(name, |topology| topology.span),
+            format!("{title} has no sentinels"),
+            "write `topology = \"replicated\"` and remove `sentinel`: the service fails over by itself",
+        )),
+        Topology::Standalone if managed.shards > 1 => found.push(unsupported(
+            spec.hosts.as_ref().map_or(name, |hosts| hosts.span),
+            format!("a standalone deployment on {title} is one server"),
+            "write `count = 1`, and declare a deployment for each other server",
+        )),
+        _ => {}
+    }
+    let limits = [
+        (
+            managed.replicas,
+            service.max_replicas,
+            spec.replicas.as_ref().map(|replicas| replicas.span),
+            "replicas",
+        ),
+        (managed.shards, service.max_shards, spec.shards.map(|shards| shards.span), "shards"),
+    ];
+    for (count, limit, span, noun) in limits {
+        if count > limit {
+            let message = format!("{title} does not support {count} {noun}");
+            found.push(unsupported(span.unwrap_or(name), message, format!("it supports up to {limit}")));
+        }
+    }
+    if let Some(survives) =
+        spec.survives.filter(|survives| survives.value != Survives::Nothing && managed.replicas == 0)
+    {
+        let message = format!(
+            "`{}` does not survive the failure of a {} without a replica",
+            deployment.name.value,
+            survives.name()
+        );
+        found.push(unsupported(survives.span, message, "add a replica, or write `survives = \"nothing\"`"));
+    }
+    let [lowest, highest] = service.ports;
+    if let Some(port) = spec.port.filter(|port| !(lowest..=highest).contains(&port.value.0)) {
+        let help = format!("use a port from {lowest} to {highest}, or remove it");
+        found.push(unsupported(port.span, format!("{title} does not support port {}", port.value.0), help));
+    }
+    found.extend(spec.nodes.entries().map(|entry| {
+        unsupported(
+            entry.name.span,
+            format!("all nodes on {title} have the same settings"),
+            "move them to the deployment's `config`",
+        )
+    }));
+    found
+}
+
+/// Both services want a letter first, and then letters, digits and single hyphens.
+fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.split('-').all(|word| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric()))
+}
+
+fn name(deployment: &Deployment, managed: &Managed) -> Option<Diagnostic> {
+    let (name, service) = (&deployment.name, managed.service);
+    if is_identifier(name) && name.len() <= service.max_name_length {
+        return None;
+    }
+    let help = format!(
+        "use up to {} letters, digits and single `-`, and begin with a letter",
+        service.max_name_length
+    );
+    Some(unsupported(name.span, format!("`{}` cannot be a name on {}", name.value, service.title), help))
+}
+
+fn user(deployment: &Deployment, managed: &Managed, user: &User, limits: &UserLimits) -> Vec<Diagnostic> {
+    let title = &managed.service.title;
+    let mut found = Vec::new();
+    for rule in &user.rules {
+        let (message, help) = match &rule.value {
+            AclRule::Command { name, sub, allow }
+                if managed.service.blocks(name, sub.as_deref())
+                    && (*allow || !limits.can_deny_blocked_commands) =>
+            {
+                let command =
+                    sub.iter().fold(name.clone(), |name, sub| format!("{name} {sub}")).to_uppercase();
+                (
+                    format!("{title} blocks the command `{command}`"),
+                    "remove the rule: no user can run it there",
+                )
+            }
+            AclRule::Reset | AclRule::ResetPass => {
+                (format!("{title} does not accept rules that reset a user"), "remove the rule")
+            }
+            AclRule::NoPass if (limits.needs_password)(deployment, user) => (
+                format!("every {} user on {title} has a password", deployment.target.engine.title()),
+                "remove the rule, and add `passwords`",
+            ),
+            _ => continue,
+        };
+        found.push(unsupported(rule.span, message, help));
+    }
+    found.extend(user.passwords.get(limits.max_passwords).map(|password| {
+        unsupported(
+            password.span,
+            format!("a user on {title} cannot have {} passwords", user.passwords.len()),
+            "to rotate a password, add a second user",
+        )
+    }));
+    found.extend(user.passwords.iter().filter(|password| password.hashed).map(|password| {
+        unsupported(
+            password.span,
+            format!("{title} does not accept the hash of a password"),
+            "refer to the password itself",
+        )
+    }));
+    found
+}

@@ -1,0 +1,62 @@
+//! What Redis Cloud cannot do.
+
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::{Deployment, EffectiveConfig, Model};
+
+use crate::check::unsupported;
+use crate::managed::{UserLimits, total_memory};
+
+pub(super) const USERS: UserLimits = UserLimits {
+    max_passwords: 1,
+    // It only refuses to run them.
+    can_deny_blocked_commands: true,
+    needs_password: |_, user| user.derived_from.is_none(),
+};
+/// 0.1 GB, rounded up.
+const MIN_CLOUD_DATASET_BYTES: u64 = (1 << 30) / 10 + 1;
+
+pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+    let mut found = Vec::new();
+    let config = EffectiveConfig::new(deployment, &deployment.nodes[0]);
+    // In Essentials, the plan has the size.
+    let dataset = total_memory(deployment);
+    if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {
+        let span = config.span("maxmemory").unwrap_or(deployment.name.span);
+        found.push(unsupported(
+            span,
+            "a database on Redis Cloud needs a size of at least 0.1 GB",
+            "set `maxmemory` to \"103mb\" or more",
+        ));
+    }
+    let earlier = model.servers().take_while(|other| other.name != deployment.name);
+    let earlier: Vec<_> = earlier.filter(|other| other.platform() == deployment.platform()).collect();
+    for user in &deployment.users {
+        let name = &user.name;
+        if name.value == "default" {
+            let permissions = deployment.permissions(user);
+            let is_restricted =
+                permissions.enabled && !(permissions.root.all_keys && permissions.root.has_all_commands());
+            if is_restricted {
+                found.push(unsupported(
+                    name.span,
+                    "the default user on Redis Cloud has all permissions",
+                    "give this user another name",
+                ));
+            }
+        } else if let Some(other) = earlier.iter().find_map(|other| other.user(name)).filter(|other| {
+            other
+                .passwords
+                .iter()
+                .map(|password| &password.value)
+                .ne(user.passwords.iter().map(|password| &password.value))
+        }) {
+            let title =
+                format!("`{}` has two passwords, but users on Redis Cloud belong to the account", name.value);
+            found.push(
+                unsupported(name.span, title, "rename one user, or give both the same password")
+                    .related(other.name.span, "the other user"),
+            );
+        }
+    }
+    found
+}

@@ -1,0 +1,97 @@
+//! Renders the request bodies for the REST API of Redis Cloud. They have no passwords.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::escape;
+use cachewright_model::{Deployment, Managed, Topology};
+use cachewright_render::{RenderErrorKind, Renderer, WORLD_READABLE_MODE};
+use cachewright_servers::text::acl::AclRule;
+use serde_json::{Value, json};
+
+use crate::managed::{caches, rules_text};
+
+pub(super) const CLOUD_DIR: &str = "redis-cloud";
+const POLICY: &str = "maxmemory-policy";
+
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
+    let mut roles: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+    for (deployment, managed) in caches(deployments) {
+        let name = &deployment.name.value;
+        let (create, update) = database(deployment, managed);
+        add(renderer, &format!("databases/{name}.create"), Ok(create));
+        add(renderer, &format!("databases/{name}.update"), Ok(update));
+
+        // The policy is part of the request body. The other parameters are set with `CONFIG SET`.
+        let settings = managed.parameters.iter().filter(|value| value.parameter.name != POLICY);
+        let commands: String = settings
+            .flat_map(|value| {
+                [
+                    "CONFIG SET ".to_owned(),
+                    value.parameter.name.clone(),
+                    " ".to_owned(),
+                    escape::string_literal(&value.value),
+                    "\n".to_owned(),
+                ]
+            })
+            .collect();
+        if !commands.is_empty() {
+            renderer.add_global(
+                &format!("{CLOUD_DIR}/databases/{name}.redis"),
+                WORLD_READABLE_MODE,
+                commands,
+            );
+        }
+
+        let table = deployment.spec.managed.as_ref();
+        let ids = json!({
+            "subscriptionId": table.and_then(|table| table.subscription),
+            "databaseId": table.and_then(|table| table.database),
+        });
+        for user in deployment.cloud_users() {
+            let rule = format!("{name}-{}", user.name.value);
+            let text = rules_text(user, |rule| *rule != AclRule::On);
+            add(
+                renderer,
+                &format!("rules/{rule}"),
+                text.map(|text| json!({ "name": rule, "redisRule": text })),
+            );
+            roles.entry(&user.name).or_default().push(json!({ "ruleName": rule, "databases": [ids] }));
+        }
+    }
+    // Users and roles belong to the account, so each role has the rules for all of its databases.
+    for (name, rules) in roles {
+        add(renderer, &format!("roles/{name}"), Ok(json!({ "name": name, "redisRules": rules })));
+        add(renderer, &format!("users/{name}"), Ok(json!({ "name": name, "role": name })));
+    }
+}
+
+fn add(renderer: &mut Renderer<'_>, name: &str, body: Result<Value, RenderErrorKind>) {
+    let text = body.map(|body| escape::json(&format!("{body:#}")) + "\n");
+    renderer.try_add_global(&format!("{CLOUD_DIR}/{name}.json"), WORLD_READABLE_MODE, text);
+}
+
+/// The bodies that create and that update the database.
+fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
+    let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let mut create = json!({
+        "name": deployment.name,
+        "dataEvictionPolicy": managed.parameter(POLICY).map(|policy| &policy.value),
+        "dataPersistence": managed.persistence.map(|persistence| persistence.to_string()),
+        "replication": managed.replicas > 0,
+        "supportOSSClusterApi": is_cluster,
+        "enableTls": deployment.tls.is_some(),
+    });
+    if let Some(gigabytes) = deployment.dataset_gigabytes() {
+        create["datasetSizeInGb"] = gigabytes.into();
+    }
+    let mut update = create.clone();
+    update["enableDefaultUser"] =
+        deployment.user("default").is_none_or(|user| deployment.can_log_in(user)).into();
+    create["redisVersion"] = managed.version.version.to_string().into();
+    if !deployment.is_essentials()
+        && let Some(port) = deployment.spec.port
+    {
+        create["port"] = port.value.0.into();
+    }
+    (create, update)
+}

@@ -1,0 +1,87 @@
+//! The directories that a node writes to, and the paths that it must be able to read.
+
+use cachewright_model::spec::SecretRef;
+use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, Service, Setting, SettingValue};
+use cachewright_servers::text::Unrepresentable;
+use cachewright_servers::value::Value;
+
+use super::unit_dirs::{UnitDirs, parent};
+
+/// Fails if systemd cannot read one of the paths.
+pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
+    let Some(config) = node.config() else { return memcached_dirs(node.deployment, node.node) };
+    let data = config.text("dir").unwrap_or("/");
+    UnitDirs::new(Some(data), writable_dirs(&config), readable_paths(model, node))
+}
+
+fn memcached_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unrepresentable> {
+    let values = node.overrides.arguments().filter_map(|(_, value)| value);
+    let read_paths =
+        values.filter(|value| value.starts_with('/')).chain([deployment.service.binary.as_str()]);
+    UnitDirs::new(None, memcached_written_dirs(node), read_paths.map(str::to_owned))
+}
+
+/// Directories that memcached writes to. `ext_path` has the form `PATH:SIZE[:…]`.
+fn memcached_written_dirs(node: &Node) -> Vec<String> {
+    let files = node.overrides.arguments().filter_map(|(name, value)| match name {
+        "pidfile" | "unix-socket" | "memory-file" => value,
+        "ext_path" => value?.split(':').next(),
+        _ => None,
+    });
+    files.map(parent).collect()
+}
+
+/// The directories that it writes to, apart from its data directory.
+fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
+    let files = ["logfile", "pidfile", "unixsocket", "aclfile", "cluster-config-file"];
+    files.iter().filter_map(|name| server.text(name)).map(parent).collect()
+}
+
+/// The passwords of a node's users, and those that a sentinel logs in with.
+fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &Node) -> Vec<&'m SecretRef> {
+    let monitored = model.monitored_deployments(deployment).flat_map(|(.., monitor)| monitor.settings.list());
+    let settings =
+        deployment.global_directives_for(node).into_iter().chain(monitored).filter_map(Setting::secret);
+    let passwords =
+        deployment.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
+    let login = deployment.auth.as_ref().map(|login| &login.password.value);
+    settings.chain(login).chain(passwords).collect()
+}
+
+/// The paths that start.sh and the server must be able to read.
+fn readable_paths(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
+    let Service { binary, install_dir, .. } = node.service();
+    let mut paths = vec![binary.clone(), install_dir.clone()];
+    for setting in node.config().iter().flat_map(EffectiveConfig::settings) {
+        collect_paths(setting, &mut paths);
+    }
+    let secrets = secrets(model, node.deployment, node.node);
+    paths.extend(secrets.into_iter().filter_map(secret_file).map(str::to_owned));
+    paths
+}
+
+/// Collects the absolute paths in the value of a setting.
+fn collect_paths(setting: &Setting, paths: &mut Vec<String>) {
+    let values = match &setting.value {
+        SettingValue::Value(value) => std::slice::from_ref(value),
+        SettingValue::Values(values) => values,
+        SettingValue::Secret(secret) => return paths.extend(secret_file(secret).map(str::to_owned)),
+        SettingValue::Lines(_) => return,
+    };
+    for value in values {
+        let words = match value {
+            Value::Text(text) => std::slice::from_ref(text),
+            Value::Args(args) => args,
+            _ => continue,
+        };
+        let texts = words.iter().filter_map(|word| std::str::from_utf8(word).ok());
+        paths.extend(texts.filter(|text| text.starts_with('/')).map(str::to_owned));
+    }
+}
+
+fn secret_file(secret: &SecretRef) -> Option<&str> {
+    match secret {
+        SecretRef::File(path) => Some(path),
+        SecretRef::Env(_) => None,
+    }
+}
