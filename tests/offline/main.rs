@@ -22,6 +22,7 @@ mod hostile;
 mod json_fields;
 mod laws;
 mod output;
+mod platform_names;
 mod platforms;
 mod repository;
 mod rules;

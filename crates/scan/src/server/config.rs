@@ -9,7 +9,7 @@ use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::argv::CommandLine;
-use super::{ExistingServer, mark_placeholders};
+use super::{ExistingServer, StartVars, mark_placeholders};
 use crate::loader::normalize;
 use crate::process::{FileEntry, LookupError, Process};
 use crate::{ConfigKind, FileKind, Loader};
@@ -87,7 +87,8 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
 
     pub(super) fn add_file(&mut self, path: &Path, text: &MappedText) {
         self.open_files.push(path.to_owned());
-        self.add_text(&self.as_deployed(text), Syntax::RedisConf);
+        let text = self.deployed_text(text);
+        self.add_text(&text, Syntax::RedisConf);
         self.open_files.pop();
     }
 
@@ -121,7 +122,8 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         match self.process.files.read(&path, FileKind::ServerConfig, self.loader) {
             Ok(text) => {
                 let first_new = self.server.unknowns.len();
-                let text = self.drop_unknown_lines(&self.as_deployed(&text));
+                let text = self.deployed_text(&text);
+                let text = self.drop_unknown_lines(&text);
                 self.server.unknowns.extend(self.process.files.unknown_edit(&path));
                 // Whatever is unknown in an ACL file can only affect users.
                 self.server.unknowns[first_new..]
@@ -217,9 +219,25 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         matches!(root, Ok(FileEntry::Repository(path)) if path == Path::new("/"))
     }
 
-    /// A container gets its files as they are. On the way to a host, they may be rendered.
-    fn as_deployed(&self, text: &MappedText) -> MappedText {
-        if self.is_on_host() { mark_placeholders(text, &[]) } else { text.clone() }
+    /// A container gets its files as they are. On the way to a host, a template may be rendered, and our own
+    /// start.sh completes the files of `render`.
+    fn deployed_text(&mut self, text: &MappedText) -> MappedText {
+        if !self.is_on_host() {
+            return text.clone();
+        }
+        let start = text.span().shrink_to_start();
+        let path = Path::new(&self.loader.sources.get(start.source).name);
+        let Some(variables) = StartVars::beside(path, self.loader) else {
+            return mark_placeholders(text, &[]);
+        };
+        if self.server.release.is_none() {
+            self.server.release = variables.release().map(|release| Spanned::new(release, start));
+        }
+        if path.ends_with("users.acl") {
+            variables.complete_users(text, start)
+        } else {
+            variables.complete_conf(text, start)
+        }
     }
 
     /// Removes the lines that start with a placeholder.

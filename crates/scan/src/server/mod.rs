@@ -2,6 +2,7 @@
 
 mod argv;
 mod config;
+mod start_vars;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use self::argv::CommandLine;
 pub(super) use self::argv::{exits_immediately, server_binary};
 use self::config::ConfigReader;
 pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
+pub(super) use self::start_vars::StartVars;
 pub(super) use self::template::mark_placeholders;
 use super::loader::{InputFile, normalize};
 use super::process::{Environment, FileSystem, Process, shell};

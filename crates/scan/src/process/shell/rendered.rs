@@ -6,6 +6,7 @@ use cachewright_diagnostic::MappedText;
 
 use super::state::{Interpreter, Status};
 use crate::process::FileEntry;
+use crate::server::StartVars;
 
 /// Whether a script is templates/container.sh.
 pub(super) fn is_container_script(script: &str) -> bool {
@@ -27,40 +28,19 @@ impl Interpreter<'_, '_> {
     fn run_node(&mut self, dir: &MappedText) -> Option<Status> {
         let mut read =
             |name: &str| Some(self.read_file(&dir.with_text(format!("{}/{name}", dir.as_str())))?.text);
-        let variables = format!("{}\n{}", read("start.vars")?.as_str(), read("container.vars")?.as_str());
-        let variable = |name: &str| {
-            variables
-                .split_once(&format!("\n{name}='"))
-                .and_then(|(_, rest)| rest.split('\'').next())
-                .unwrap_or_default()
-        };
-        let mut conf = read(variable("file"))?;
+        let variables = StartVars(format!(
+            "{}
+{}",
+            read("start.vars")?.as_str(),
+            read("container.vars")?.as_str()
+        ));
+        let variable = |name: &str| variables.get(name);
+        let conf = variables.complete_conf(&read(variable("file"))?, dir.span());
         let users = if variable("users").is_empty() { MappedText::default() } else { read("users.acl")? };
-        let mut passwords = Vec::new();
-        for row in variable("secrets").lines() {
-            let [form, target, source] = row.split("  ").collect::<Vec<_>>()[..] else { continue };
-            // Whatever the secret is, start.sh quotes it and refuses an empty one.
+        let acl = variables.complete_users(&users, dir.span());
+        // This marks the variables as used.
+        for source in variables.secret_sources() {
             self.value(source);
-            let secret = MappedText::unknown(source.trim_start_matches('/'), dir.span());
-            if ["password", "hash"].contains(&form) {
-                passwords.push((target, secret));
-            } else {
-                conf = [conf, dir.with_text(format!("{target} ")), secret, dir.with_text("\n")]
-                    .into_iter()
-                    .collect();
-            }
-        }
-        if !variable("follows").is_empty() {
-            conf.push(&dir.with_text(format!("replicaof {}\n", variable("follows"))));
-        }
-        let mut acl = MappedText::default();
-        for line in users.lines() {
-            acl.push(&users.slice_ref(line));
-            for (_, secret) in passwords.iter().filter(|(user, _)| line.split(' ').nth(1) == Some(user)) {
-                acl.push(&dir.with_text(" >"));
-                acl.push(secret);
-            }
-            acl.push_str("\n");
         }
         let working = format!("{}/{}", variable("data"), variable("file"));
         self.store(Path::new(&working), FileEntry::File(conf));

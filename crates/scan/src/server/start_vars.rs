@@ -1,0 +1,105 @@
+//! What our own start.sh adds to the rendered files of a node: its secrets and its initial role. The script is far too
+//! dynamic to interpret, so this reads its variables instead.
+
+use std::path::Path;
+
+use cachewright_diagnostic::{MappedText, Span};
+use cachewright_servers::catalog::{Release, Version};
+
+use super::server_binary;
+use crate::{FileKind, Loader};
+
+const HEADER: &str = "# The variables of start.sh for ";
+/// The rendered files that start.sh completes.
+const COMPLETED_FILES: [&str; 4] = ["redis.conf", "sentinel.conf", "users.acl", "valkey.conf"];
+
+/// The text of start.vars, or of another file of quoted shell variables that `render` writes.
+pub(crate) struct StartVars(pub String);
+
+/// A row of the variable `secrets`.
+struct SecretRow<'v> {
+    /// Whether `target` is an ACL user, and not a directive.
+    is_for_user: bool,
+    target: &'v str,
+    /// An environment variable or a path.
+    source: &'v str,
+}
+
+impl StartVars {
+    /// Those of the node that a file in the repository was rendered for, if it was.
+    pub(super) fn beside(file: &Path, loader: &Loader<'_>) -> Option<Self> {
+        if !COMPLETED_FILES.iter().any(|name| file.ends_with(name)) {
+            return None;
+        }
+        let text = loader.files.read_as(&file.with_file_name("start.vars"), FileKind::Confidential).ok()?;
+        // The header shows that it is ours, and so has only references to secrets.
+        text.starts_with(HEADER).then_some(StartVars(text))
+    }
+
+    /// Empty if it is not set.
+    pub(crate) fn get(&self, name: &str) -> &str {
+        let Some((_, rest)) = self.0.split_once(&format!("\n{name}=")) else { return "" };
+        let value = match rest.strip_prefix('\'') {
+            Some(quoted) => quoted.split('\'').next(),
+            None => rest.lines().next(),
+        };
+        value.unwrap_or_default()
+    }
+
+    /// The release that the spec declares. `None` for a binary of another name.
+    pub(super) fn release(&self) -> Option<Release> {
+        let (engine, _) = server_binary(self.get("server"))?;
+        // It is the first release of the declared range, so `7.4.0` stands for all of 7.4.
+        let Version { major, minor, patch } = self.get("version").parse().ok()?;
+        let range = if patch == 0 { format!("{major}.{minor}") } else { format!("{major}.{minor}.{patch}") };
+        Some(Release { engine, versions: range.parse().ok()? })
+    }
+
+    fn secrets(&self) -> impl Iterator<Item = SecretRow<'_>> {
+        self.get("secrets").lines().filter_map(|row| {
+            let [form, target, source] = row.split("  ").collect::<Vec<_>>()[..] else { return None };
+            Some(SecretRow { is_for_user: matches!(form, "password" | "hash"), target, source })
+        })
+    }
+
+    /// The variables and paths that the secrets come from.
+    pub(crate) fn secret_sources(&self) -> impl Iterator<Item = &str> {
+        self.secrets().map(|row| row.source)
+    }
+
+    /// The configuration file as the server gets it. What is added is located at `span`.
+    pub(crate) fn complete_conf(&self, conf: &MappedText, span: Span) -> MappedText {
+        let mut conf = conf.clone();
+        for row in self.secrets().filter(|row| !row.is_for_user) {
+            conf.push(&MappedText::derived(format!("{} ", row.target), span));
+            conf.push(&row.value(span));
+            conf.push(&MappedText::derived("\n", span));
+        }
+        if !self.get("follows").is_empty() {
+            conf.push(&MappedText::derived(format!("replicaof {}\n", self.get("follows")), span));
+        }
+        conf
+    }
+
+    /// The ACL file as the server gets it. What is added is located at `span`.
+    pub(crate) fn complete_users(&self, users: &MappedText, span: Span) -> MappedText {
+        let passwords: Vec<SecretRow<'_>> = self.secrets().filter(|row| row.is_for_user).collect();
+        let mut acl = users.slice(0..0);
+        for line in users.lines() {
+            acl.push(&users.slice_ref(line));
+            for row in passwords.iter().filter(|row| line.split(' ').nth(1) == Some(row.target)) {
+                acl.push(&MappedText::derived(" >", span));
+                acl.push(&row.value(span));
+            }
+            acl.push_str("\n");
+        }
+        acl
+    }
+}
+
+impl SecretRow<'_> {
+    /// Whatever the secret is, start.sh quotes it and refuses an empty one.
+    fn value(&self, span: Span) -> MappedText {
+        MappedText::unknown(self.source.trim_start_matches('/'), span)
+    }
+}

@@ -1,0 +1,92 @@
+//! Code outside `crates/platforms` asks what a platform can do, and never which one it is.
+
+use cachewright_model::spec::Platform;
+use cachewright_test_servers::files::{repo_path, tree};
+use regex::Regex;
+
+/// The files and directories that may name a platform, and why.
+const ALLOWED: [(&str, &str); 8] = [
+    ("crates/platforms/", "the platforms' own code"),
+    ("crates/scan/src/readers/", "a reader says which platform its format is for"),
+    ("crates/scan/src/managed/", "the readers of Terraform and of the services' APIs"),
+    ("crates/model/src/spec/records/platform.rs", "decodes the key `platform`"),
+    ("crates/model/src/platform.rs", "finds a row, and a service's table, by name"),
+    ("crates/servers/src/catalog/managed.rs", "embeds the tables of the services"),
+    ("crates/model/src/lower/facts.rs", "a facts file has a table `elasticache`, from `learn --aws`"),
+    ("src/cli/drift/mod.rs", "`--aws` and the keys of Redis Cloud each select a reader"),
+];
+
+/// Matches every way to get at one platform: by its name, its title, its module or its table.
+fn naming_pattern() -> Regex {
+    let modules: Vec<String> = Platform::all().map(|platform| platform.name().replace('-', "_")).collect();
+    let modules = modules.join("|");
+    let pattern = [
+        r"Platform::named\b".to_owned(),
+        r"\bfor_platform\(".to_owned(),
+        format!(r"\b({modules})::(\{{[^}}]*)?platform\b"),
+        r"\b(ELASTICACHE|REDIS_CLOUD)\b".to_owned(),
+        r"(platform(\(\))?|service)\s*\.(name|title)(\(\))?\s*(==|!=|\.(starts_with|ends_with|contains|eq))"
+            .to_owned(),
+        r"(==|!=|match|matches!\()\s*[\w.()]*platform(\(\))?\s*\.(name|title)\(\)".to_owned(),
+        r"(==|!=)\s*Platform::default\(\)".to_owned(),
+    ];
+    Regex::new(&pattern.join("|")).unwrap()
+}
+
+/// The path and the code of each source file, without tests and comments.
+fn sources() -> Vec<(String, String)> {
+    let mut dirs = vec!["src".to_owned()];
+    for entry in std::fs::read_dir(repo_path("crates")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        if !name.starts_with("test-") {
+            dirs.push(format!("crates/{name}/src"));
+        }
+    }
+    let mut sources = Vec::new();
+    for dir in dirs {
+        for (path, bytes) in tree(&repo_path(&dir)) {
+            if path.extension().is_none_or(|extension| extension != "rs") || path.ends_with("tests.rs") {
+                continue;
+            }
+            let text = String::from_utf8(bytes).unwrap();
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let lines: Vec<&str> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+            sources.push((format!("{dir}/{}", path.display()), lines.join("\n")));
+        }
+    }
+    sources
+}
+
+#[test]
+fn only_the_code_of_a_platform_names_it() {
+    let pattern = naming_pattern();
+    let mut named = Vec::new();
+    for (path, code) in sources() {
+        named.extend(pattern.find(&code).map(|found| format!("{path}: {}", found.as_str())));
+    }
+    for (place, why) in ALLOWED {
+        assert!(named.iter().any(|line| line.starts_with(place)), "{place} needs no exception ({why})");
+    }
+    named.retain(|line| ALLOWED.iter().all(|(place, _)| !line.starts_with(place)));
+    assert!(named.is_empty(), "add a capability to schemas/platforms.toml instead:\n{}", named.join("\n"));
+}
+
+#[test]
+fn the_pattern_tells_names_from_capabilities() {
+    let pattern = naming_pattern();
+    for code in [
+        "node.platform() == cachewright_platforms::compose::platform()",
+        "use cachewright_platforms::redis_cloud::{self, platform};",
+        "node.platform().name() == \"kubernetes\"",
+        "match host.platform.name() {",
+        "matches!(node.platform().title(), \"Compose\")",
+        "managed.service.title != \"ElastiCache\"",
+        "platform == Platform::default()",
+        "Platform::named(\"hosts\")",
+    ] {
+        assert!(pattern.is_match(code), "{code}");
+    }
+    for code in ["node.platform().has_pods()", "old.platform() != new.platform()", "text(platform.name())"] {
+        assert!(!pattern.is_match(code), "{code}");
+    }
+}
