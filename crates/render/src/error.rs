@@ -44,7 +44,13 @@ impl RenderError {
         let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == self.deployment);
         let setting = deployment.zip(subject).and_then(|(deployment, name)| {
             let mut nodes = deployment.nodes.iter().filter(|node| self.node.iter().all(|id| *id == node.id));
-            nodes.find_map(|node| deployment.setting(node, name))?.origin.span()
+            let find = |node| match name.strip_prefix("sentinel ") {
+                Some(name) => {
+                    deployment.global_directives_for(node).into_iter().find(|setting| setting.name == name)
+                }
+                None => deployment.setting(node, name),
+            };
+            nodes.find_map(find)?.origin.span()
         });
         // A file of the whole spec has no place of its own.
         let name = deployment.or(model.deployments.first()).map(|deployment| deployment.name.span);

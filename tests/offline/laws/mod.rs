@@ -2,6 +2,7 @@
 //!
 //! A law is a function from an [`Input`] to its violations. An input for which a law cannot hold is an [`Exception`].
 
+mod checked_renders;
 mod inputs;
 
 use self::inputs::Input;

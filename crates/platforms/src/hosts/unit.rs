@@ -7,7 +7,7 @@ use cachewright_render::{
     node_dirs, number_setting, service_type, start_stamp,
 };
 use cachewright_servers::catalog::Modules;
-use cachewright_servers::text::systemd::{escape_value, quote_exec};
+use cachewright_servers::text::systemd::{escape_value, quote_exec, write_path_list};
 use serde::Serialize;
 
 /// Lower ports need `CAP_NET_BIND_SERVICE`.
@@ -99,7 +99,8 @@ fn render_unit(
         group: service.group.as_deref(),
         prepare: &word("install-dir", &format!("{}/start.sh", layout.install_dir))?,
         start: &[service.binary.as_str(), " ", &file, if is_sentinel { " --sentinel" } else { "" }].concat(),
-        dirs: node_dirs(model, node).map_err(|cause| RenderErrorKind::unrepresentable("dir", cause))?,
+        dirs: node_dirs(model, node)
+            .map_err(|cause| RenderErrorKind::unrepresentable(unwritable_path(config), cause))?,
         // After a timeout, systemd would kill the server in the middle of its last save.
         stop: if saves { Some("infinity".to_owned()) } else { stop_timeout(config) },
         saves,
@@ -109,6 +110,14 @@ fn render_unit(
         sentinel: is_sentinel,
     };
     renderer.render_template("server.service.j2", data)
+}
+
+/// The name of the setting whose path a unit cannot hold.
+fn unwritable_path<'m>(config: &EffectiveConfig<'m>) -> &'m str {
+    let is_unwritable = |name: &&str| {
+        config.text(name).is_some_and(|text| text.starts_with('/') && write_path_list(&[text]).is_err())
+    };
+    config.settings().map(|setting| setting.name.as_str()).find(is_unwritable).unwrap_or("dir")
 }
 
 fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
