@@ -12,7 +12,7 @@ use cachewright_model::{
     lower, spec,
 };
 use cachewright_render::{
-    Artifact, InstallPolicy, MANIFEST, RenderErrorKind, RenderOptions, password_index, sha256_hex,
+    Artifact, Bytes, MANIFEST, RenderErrorKind, RenderOptions, password_index, sha256_hex,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Engine, Target};

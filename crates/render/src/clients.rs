@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use cachewright_model::spec::ArtifactScope;
-use cachewright_model::{Model, identifier};
+use cachewright_model::{Checked, Model, identifier};
 use minijinja::Value;
 use minijinja::value::Serde;
 
@@ -56,8 +56,8 @@ fn emit_python(renderer: &mut Renderer<'_>, data: &PerUser) {
 }
 
 /// Only the Python clients, for the servers of `up`. They read all their passwords from files in `secrets_dir`.
-pub fn local_clients(model: &Model, secrets_dir: &Path) -> Result<Vec<Artifact>, Vec<RenderError>> {
-    let mut renderer = Renderer::new(model, &RenderOptions::default())?;
+pub fn local_clients(model: &Checked<Model>, secrets_dir: &Path) -> Result<Vec<Artifact>, Vec<RenderError>> {
+    let mut renderer = Renderer::new(model, &RenderOptions::default(), &[])?;
     PerUser::all(model, Some(secrets_dir)).for_each(|data| emit_python(&mut renderer, &data));
     renderer.finish()
 }

@@ -43,6 +43,7 @@ struct ManifestEntry<'a> {
 }
 
 /// The manifest that lists `files`.
+#[expect(clippy::missing_panics_doc, reason = "only a map with other keys than strings fails to serialize")]
 pub fn render_manifest(model: &Model, files: &[Artifact]) -> Artifact {
     // Every node has a copy of the same long start script.
     let mut checksums: BTreeMap<&[u8], String> = BTreeMap::new();
