@@ -1,8 +1,11 @@
 //! ACL users: combines the declared users with those for replication, Sentinel and drift. This module reads and checks
-//! rules for each version, computes the resulting permissions, and derives permissions from the topology. It does not
-//! write ACL files.
+//! rules for each version, computes the resulting permissions, and derives permissions from the topology. [`Users`] are those
+//! of one server from any source, and [`compare_users`] is their only comparison. It does not write ACL files.
 
+mod accounts;
 mod derived;
+mod dialect;
+mod difference;
 mod keyspaces;
 mod permissions;
 mod problem;
@@ -15,8 +18,11 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, bu
 use cachewright_servers::catalog::{Target, acl};
 use cachewright_servers::text::acl::{AclRule, write_acl_line};
 
+pub use self::accounts::{Account, Password, Users, UsersOrigin};
 pub(crate) use self::derived::{observer_rules, sentinel_observer_rules};
 pub use self::derived::{replication_rules, sentinel_rules};
+pub use self::dialect::AclDialect;
+pub use self::difference::{AccessDifference, UserDifference, compare_users};
 pub use self::keyspaces::RequiredPermissions;
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;
@@ -27,7 +33,7 @@ use super::topology::{Login, User};
 use crate::spec::{NameMap, Platform, SecretRef, UserPassword, UserSpec};
 
 /// The user of unauthenticated connections.
-const DEFAULT_USER: &str = "default";
+pub const DEFAULT_USER: &str = "default";
 
 /// What the users of a deployment are derived from.
 #[derive(Debug, Clone, Copy)]

@@ -8,6 +8,8 @@ use cachewright_servers::catalog::acl::CatalogCommand;
 use cachewright_servers::catalog::{Catalog, CommandSet, Version, VersionCommands, acl};
 use cachewright_servers::text::acl::AclRule;
 
+use super::AclDialect;
+
 /// A user's permissions after all of its rules.
 #[derive(Debug, Clone)]
 pub struct Permissions {
@@ -56,10 +58,8 @@ pub struct AclSelector {
 /// The server version that rules are evaluated for.
 #[derive(Debug, Clone)]
 struct AclContext {
-    catalog: Catalog,
-    version: Version,
+    dialect: AclDialect,
     commands: Arc<VersionCommands>,
-    all_channels_by_default: bool,
 }
 
 /// The permissions that rules give on a version. `channels_open` is true if `acl-pubsub-default` is `allchannels`.
@@ -71,10 +71,8 @@ pub fn evaluate_rules<'r>(
 ) -> Permissions {
     let catalog = catalog.into();
     let context = AclContext {
-        catalog,
-        version,
+        dialect: AclDialect { catalog, version, channels_open },
         commands: VersionCommands::for_version(catalog, version),
-        all_channels_by_default: channels_open,
     };
     let new_user = || Permissions {
         enabled: false,
@@ -113,7 +111,7 @@ impl AclSelector {
         AclSelector {
             all_keys: false,
             keys: Vec::new(),
-            all_channels: context.all_channels_by_default,
+            all_channels: context.dialect.channels_open,
             channels: Vec::new(),
             databases: None,
             commands: CommandSet::default(),
@@ -125,8 +123,8 @@ impl AclSelector {
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
     pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
         let Some(sub) = sub else { return self.has_command_bit(name, None) };
-        let is_subcommand = acl::command(self.context.catalog, name, Some(sub)).is_some_and(|command| {
-            self.context.commands.has_subcommands && command.at(self.context.version).is_some()
+        let is_subcommand = acl::command(self.context.dialect.catalog, name, Some(sub)).is_some_and(|command| {
+            self.context.commands.has_subcommands && command.at(self.context.dialect.version).is_some()
         });
         if is_subcommand {
             return self.has_command_bit(name, Some(sub));
@@ -136,12 +134,12 @@ impl AclSelector {
     }
 
     fn has_command_bit(&self, name: &str, sub: Option<&str>) -> bool {
-        acl::command_index(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
+        acl::command_index(self.context.dialect.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
     }
 
     /// The commands and subcommands that are allowed with all arguments.
     pub fn commands(&self) -> impl Iterator<Item = &'static CatalogCommand> + '_ {
-        let commands = acl::commands(self.context.catalog);
+        let commands = acl::commands(self.context.dialect.catalog);
         self.commands.indexes().map(|index| &commands[index])
     }
 
@@ -167,10 +165,13 @@ impl AclSelector {
         self.commands.is_empty() && self.allowed_first_args.is_empty()
     }
 
-    /// Whether both grant the same permissions, however their rules are written.
-    pub fn is_equivalent(&self, other: &AclSelector) -> bool {
-        self.normalized_scope() == other.normalized_scope()
-            && self.commands.has_same_commands(&other.commands)
+    pub(super) fn dialect(&self) -> AclDialect {
+        self.context.dialect
+    }
+
+    /// The commands that are allowed with a certain first argument, as `select|0`.
+    pub(super) fn first_arguments(&self) -> impl Iterator<Item = String> + '_ {
+        self.allowed_first_args.iter().map(|(name, argument)| format!("{name}|{argument}"))
     }
 
     /// Whether this allows all commands of `other`, on the same keys and channels.
@@ -235,7 +236,7 @@ impl AclSelector {
     fn set_category(&mut self, name: &str, allow: bool) {
         let Some(set) = self.context.commands.categories.get(name) else { return };
         self.commands.insert_or_remove_all(set, allow);
-        let catalog = self.context.catalog;
+        let catalog = self.context.dialect.catalog;
         let is_set =
             |name: &str| acl::command_index(catalog, name, None).is_some_and(|index| set.contains(index));
         self.allowed_first_args.retain(|(command, _)| !is_set(command));
@@ -243,7 +244,7 @@ impl AclSelector {
 
     /// Allows or forbids a command with all of its subcommands, or a single subcommand by its full name.
     fn set_command(&mut self, name: &str, allow: bool) {
-        let AclContext { catalog, version, .. } = self.context;
+        let AclDialect { catalog, version, .. } = self.context.dialect;
         let (parent, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
         let Some(command) = acl::command(catalog, parent, sub) else { return };
         self.set_bit(parent, sub, allow);
@@ -259,7 +260,7 @@ impl AclSelector {
 
     fn set_subcommand(&mut self, name: &str, sub: &str, allow: bool) {
         let has_subcommands = self.context.commands.has_subcommands;
-        if has_subcommands && acl::command(self.context.catalog, name, Some(sub)).is_some() {
+        if has_subcommands && acl::command(self.context.dialect.catalog, name, Some(sub)).is_some() {
             self.set_bit(name, Some(sub), allow);
         } else if allow {
             // On 6.x, `+select +select|0` allows only `SELECT 0`. Later versions still allow every `SELECT`.
@@ -271,7 +272,7 @@ impl AclSelector {
     }
 
     fn set_bit(&mut self, name: &str, sub: Option<&str>, allow: bool) {
-        let Some(index) = acl::command_index(self.context.catalog, name, sub) else { return };
+        let Some(index) = acl::command_index(self.context.dialect.catalog, name, sub) else { return };
         if allow {
             self.commands.insert(index);
         } else {

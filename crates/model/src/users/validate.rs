@@ -4,13 +4,15 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use cachewright_servers::catalog::acl::SubcommandRules;
 use cachewright_servers::catalog::{Catalog, Version, acl};
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::{AclRule, SpannedRule};
 use sha2::{Digest, Sha256};
 
+use super::AclDialect;
 use super::problem::AclRuleError;
+use crate::Secret;
+use crate::spec::UserPassword;
 
 /// A rule that a server rejects.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,11 +31,7 @@ pub fn validate_rules(
     version: Version,
     channels_open: bool,
 ) -> Vec<RejectedRule> {
-    let catalog = catalog.into();
-    let validates_subcommands =
-        acl::behaviour(catalog, version).is_some_and(|b| b.subcommands == SubcommandRules::KnownOnly);
-    let dialect =
-        AclDialect { catalog, version, all_channels_by_default: channels_open, validates_subcommands };
+    let dialect = AclDialect { catalog: catalog.into(), version, channels_open };
     let mut root = SelectorState::new(&dialect);
     let mut passwords = BTreeSet::new();
     let mut rejected = Vec::new();
@@ -101,11 +99,16 @@ pub fn password_hash(password: &[u8]) -> String {
     })
 }
 
-struct AclDialect {
-    catalog: Catalog,
-    version: Version,
-    all_channels_by_default: bool,
-    validates_subcommands: bool,
+impl UserPassword {
+    /// The SHA-256 of the password. `None` if the secret is declared as `hashed`, but is not a valid hash.
+    pub fn sha256(&self, secret: &Secret) -> Option<String> {
+        if !self.hashed {
+            return Some(password_hash(&secret.0));
+        }
+        let is_hex_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        let hash = String::from_utf8(secret.0.clone()).ok()?;
+        (hash.len() == 64 && hash.as_bytes().iter().all(is_hex_digit)).then_some(hash)
+    }
 }
 
 impl AclDialect {
@@ -192,7 +195,7 @@ impl SelectorState {
     fn new(dialect: &AclDialect) -> Self {
         SelectorState {
             all_keys: false,
-            all_channels: dialect.all_channels_by_default,
+            all_channels: dialect.channels_open,
             commands: AllowedCommands::Only(BTreeSet::new()),
         }
     }
@@ -227,7 +230,7 @@ impl SelectorState {
                 dialect.check_keyword("&")?;
                 if self.all_channels {
                     return Err(AclRuleError::PatternAfterAllChannels {
-                        by_default: dialect.all_channels_by_default,
+                        by_default: dialect.channels_open,
                     });
                 }
             }
@@ -275,7 +278,7 @@ impl SelectorState {
             self.commands.set(name, allow);
             return Ok(());
         };
-        if !dialect.validates_subcommands {
+        if !dialect.validates_subcommands() {
             if !allow {
                 return Err(AclRuleError::CannotForbidArgument { name: name.to_owned() });
             }

@@ -1,0 +1,250 @@
+//! The users of one server, whether a spec or a file declares them or the server reports them.
+
+use std::collections::BTreeMap;
+
+use cachewright_diagnostic::{Span, pluralize};
+use cachewright_servers::catalog::managed::ManagedService;
+use cachewright_servers::catalog::sentinel;
+use cachewright_servers::text::acl::{AclFile, AclRule, Sensitive};
+
+use super::{AclDialect, DEFAULT_USER, Permissions, evaluate_rules, password_hash};
+use crate::spec::{Platform, UserPassword};
+use crate::{AnyNode, SecretSource, Setting};
+
+/// The users of a server. The default value stands for a server without ACLs, which is never compared.
+#[derive(Debug, Clone, Default)]
+pub struct Users {
+    pub origin: UsersOrigin,
+    /// Each user by name, or why its rules are unknown.
+    pub(super) accounts: BTreeMap<String, Result<Account, String>>,
+    /// Why there may be more users than these.
+    pub(super) incomplete: Option<String>,
+    /// The managed service that runs the server. It blocks some commands for everybody.
+    pub(super) service: Option<&'static ManagedService>,
+}
+
+/// Where the users of a server were read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum UsersOrigin {
+    /// Nowhere: memcached and Sentinel 6.0 have no ACLs.
+    #[default]
+    NoAcl,
+    /// In a spec, with the name of the deployment, or in configuration files.
+    Declared(Option<Span>),
+    /// From a running server or the API of its service.
+    Reported,
+}
+
+/// A user after all of its rules.
+#[derive(Debug, Clone)]
+pub struct Account {
+    /// As they were read. Only those of files and servers contain passwords.
+    pub rules: Vec<AclRule>,
+    pub passwords: Vec<Password>,
+    pub permissions: Permissions,
+    /// Whether payloads of RESTORE are not checked.
+    pub skips_sanitizing: bool,
+    pub dialect: AclDialect,
+    /// Where a spec declares it.
+    pub span: Option<Span>,
+}
+
+/// What is known about a password. At least one of the two fields is set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Password {
+    /// Where a spec says that it is.
+    pub reference: Option<UserPassword>,
+    /// Its SHA-256. `None` if the secret is not available here.
+    pub hash: Option<Sensitive<String>>,
+}
+
+impl Users {
+    /// The users that a spec gives a node. `secrets` may lack passwords: those are then known by reference only.
+    pub fn from_spec(node: &AnyNode<'_>, dialect: AclDialect, secrets: &dyn SecretSource) -> Self {
+        let deployment = node.deployment;
+        if !has_acl(node, dialect) {
+            return Users::default();
+        }
+        let mut accounts = BTreeMap::new();
+        for user in &deployment.users {
+            let rules = user.rules.iter().map(|rule| rule.value.clone()).collect();
+            let mut account = Account { span: Some(user.name.span), ..Account::new(rules, dialect) };
+            for password in &user.passwords {
+                account.add_password(password.value.clone(), secrets);
+            }
+            accounts.insert(user.name.value.clone(), Ok(account));
+        }
+        if accounts.is_empty() {
+            let requirepass = node.setting("requirepass");
+            let reference = requirepass.and_then(Setting::secret);
+            // The service generates a password if it gets none.
+            let has_password = reference.is_some() || deployment.platform() == Platform::RedisCloud;
+            let mut account = Account::built_in((!has_password).then_some(AclRule::NoPass), dialect);
+            account.permissions.has_password = has_password;
+            account.span = requirepass.and_then(|setting| setting.value_span).or(Some(deployment.name.span));
+            if let Some(reference) = reference {
+                account.add_password(reference.clone().into(), secrets);
+            }
+            accounts.insert(DEFAULT_USER.to_owned(), Ok(account));
+        }
+        Users {
+            origin: UsersOrigin::Declared(Some(deployment.name.span)),
+            accounts,
+            incomplete: None,
+            service: deployment.platform().service(),
+        }
+    }
+
+    /// The users that `user` lines or an ACL file declare. Unless `default` is one of them, it has all permissions, and
+    /// `requirepass` as its password. Pass `None` if there is an ACL file: servers then ignore `requirepass`.
+    pub fn from_rules(
+        mut users: BTreeMap<String, Vec<AclRule>>,
+        requirepass: Option<&[u8]>,
+        dialect: AclDialect,
+    ) -> Self {
+        let login = match requirepass {
+            Some(password) if !password.is_empty() => AclRule::AddPassword(Sensitive(password.to_vec())),
+            _ => AclRule::NoPass,
+        };
+        users.entry(DEFAULT_USER.to_owned()).or_insert_with(|| Account::built_in(Some(login), dialect).rules);
+        let accounts = users.into_iter().map(|(name, rules)| (name, Ok(Account::new(rules, dialect))));
+        Users { origin: UsersOrigin::Declared(None), accounts: accounts.collect(), ..Users::default() }
+    }
+
+    /// Parses the reply to `ACL LIST`. What cannot be parsed is unknown.
+    pub fn from_acl_list(lines: &[Vec<u8>], dialect: AclDialect) -> Self {
+        let unparsable = |count, noun| format!("{} of ACL LIST cannot be parsed", pluralize(count, noun));
+        let file = AclFile::parse(lines.join(&b'\n'));
+        let mut accounts = BTreeMap::new();
+        for (_, user) in file.users() {
+            let account = match user.rules.errors.len() {
+                0 => Ok(Account::new(user.rules.without_spans(), dialect)),
+                count => Err(unparsable(count, "rule")),
+            };
+            accounts.insert(String::from_utf8_lossy(&user.name.value).into_owned(), account);
+        }
+        // Every server has a default user, and a line without a name may be for any user.
+        let is_complete = !accounts.is_empty() && accounts.len() == lines.len();
+        let incomplete = (!is_complete).then(|| unparsable(file.errors().count().max(1), "line"));
+        Users { origin: UsersOrigin::Reported, accounts, incomplete, service: None }
+    }
+
+    /// The users of a running server that does not show them.
+    pub fn unknown(reason: impl Into<String>) -> Self {
+        Users { origin: UsersOrigin::Reported, incomplete: Some(reason.into()), ..Users::default() }
+    }
+
+    /// Records that there may be more users than these.
+    pub fn mark_incomplete(&mut self, reason: impl Into<String>) {
+        self.incomplete = Some(reason.into());
+    }
+
+    /// Why there may be more users than these. `None` if all are known.
+    pub fn incomplete_reason(&self) -> Option<&str> {
+        self.incomplete.as_deref()
+    }
+
+    /// `None` if there is no such user, or if its rules are unknown.
+    pub fn get(&self, name: &str) -> Option<&Account> {
+        self.accounts.get(name)?.as_ref().ok()
+    }
+
+    /// Each user in the order of the names, or why its rules are unknown.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, Result<&Account, &str>)> {
+        self.accounts.iter().map(|(name, account)| (name.as_str(), account.as_ref().map_err(String::as_str)))
+    }
+
+    /// Reduces the users to what a managed service shows: those that `exists` accepts, without their passwords.
+    pub fn reduce_to_shown(&mut self, exists: impl Fn(&Account) -> bool) {
+        self.accounts.retain(|_, account| account.as_ref().map_or(true, &exists));
+        for account in self.accounts.values_mut().flatten() {
+            account.passwords.clear();
+        }
+    }
+}
+
+/// Whether the node has users that the spec determines.
+fn has_acl(node: &AnyNode<'_>, dialect: AclDialect) -> bool {
+    let deployment = node.deployment;
+    if !deployment.is_sentinel() {
+        return deployment.is_server();
+    }
+    // A spec passes a sentinel's `user` lines and `aclfile` on without reading them.
+    let has_raw_users = ["user", "aclfile"].iter().any(|name| node.setting(name).is_some());
+    sentinel::behaviour(dialect.catalog, dialect.version).is_some_and(|behaviour| behaviour.users)
+        && !(has_raw_users && deployment.users.is_empty())
+}
+
+impl Account {
+    fn new(rules: Vec<AclRule>, dialect: AclDialect) -> Self {
+        let (mut hashes, mut skips_sanitizing) = (Vec::new(), false);
+        for rule in &rules {
+            match rule {
+                AclRule::AddHash(hash) => hashes.push(hash.0.clone()),
+                AclRule::AddPassword(password) => hashes.push(password_hash(&password.0)),
+                AclRule::RemoveHash(removed) => hashes.retain(|hash| *hash != removed.0),
+                AclRule::RemovePassword(removed) => hashes.retain(|hash| *hash != password_hash(&removed.0)),
+                AclRule::NoPass | AclRule::ResetPass => hashes.clear(),
+                AclRule::Reset => (hashes, skips_sanitizing) = (Vec::new(), false),
+                AclRule::SkipSanitizePayload => skips_sanitizing = true,
+                AclRule::SanitizePayload => skips_sanitizing = false,
+                _ => {}
+            }
+        }
+        hashes.sort();
+        hashes.dedup();
+        let mut permissions = evaluate_rules(&rules, dialect.catalog, dialect.version, dialect.channels_open);
+        permissions.has_password = !hashes.is_empty();
+        let passwords = hashes.into_iter().map(|hash| Password { reference: None, hash: Some(Sensitive(hash)) });
+        Account { rules, passwords: passwords.collect(), permissions, skips_sanitizing, dialect, span: None }
+    }
+
+    /// The default user of a server that declares none.
+    fn built_in(login: Option<AclRule>, dialect: AclDialect) -> Self {
+        let mut rules = vec![AclRule::On];
+        rules.extend(login);
+        rules.push(AclRule::AllKeys);
+        if dialect.has_keyword("&") {
+            rules.push(AclRule::AllChannels);
+        }
+        rules.push(AclRule::AllCommands);
+        Account::new(rules, dialect)
+    }
+
+    /// Rendered files have the passwords after any rule that would remove them, so they always count.
+    fn add_password(&mut self, reference: UserPassword, secrets: &dyn SecretSource) {
+        let secret = secrets.get(&reference.secret).filter(|secret| !secret.0.is_empty());
+        let hash = secret.and_then(|secret| reference.sha256(&secret)).map(Sensitive);
+        self.passwords.push(Password { reference: Some(reference), hash });
+        (self.permissions.nopass, self.permissions.has_password) = (false, true);
+    }
+
+    /// Its rules, without those that add or remove passwords. These can be printed.
+    pub fn public_rules(&self) -> impl Iterator<Item = &AclRule> {
+        self.rules.iter().filter(|rule| {
+            !matches!(
+                rule,
+                AclRule::AddHash(_)
+                    | AclRule::RemoveHash(_)
+                    | AclRule::AddPassword(_)
+                    | AclRule::RemovePassword(_)
+                    | AclRule::ResetPass
+            )
+        })
+    }
+
+    pub fn can_log_in(&self) -> bool {
+        self.permissions.enabled && (self.permissions.nopass || self.permissions.has_password)
+    }
+
+    /// Whether anyone can log in as this user.
+    pub fn is_open(&self) -> bool {
+        self.permissions.enabled && self.permissions.nopass
+    }
+
+    /// Whether this is one of its passwords. False for a user that accepts any.
+    pub fn has_password(&self, password: &[u8]) -> bool {
+        let hash = Some(Sensitive(password_hash(password)));
+        self.passwords.iter().any(|own| own.hash == hash)
+    }
+}

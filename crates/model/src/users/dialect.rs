@@ -1,0 +1,50 @@
+//! What the meaning of ACL rules depends on.
+
+use cachewright_servers::catalog::acl::SubcommandRules;
+use cachewright_servers::catalog::{Catalog, Version, acl};
+use cachewright_servers::value::Value;
+
+/// The server that rules are read by. The same rules can grant other permissions on another one: commands move between
+/// categories, and 7.0 stopped giving new users all channels.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AclDialect {
+    pub catalog: Catalog,
+    pub version: Version,
+    /// Whether a user starts with all channels.
+    pub channels_open: bool,
+}
+
+impl AclDialect {
+    /// Without a value of `acl-pubsub-default`, the default of the version applies.
+    pub fn new(catalog: impl Into<Catalog>, version: Version, acl_pubsub_default: Option<&Value>) -> Self {
+        let catalog = catalog.into();
+        let channels_open = match acl_pubsub_default.and_then(Value::as_enum) {
+            Some(word) => word == "allchannels",
+            None => acl::behaviour(catalog, version).is_some_and(|behaviour| behaviour.channels_open),
+        };
+        AclDialect { catalog, version, channels_open }
+    }
+
+    /// Whether the version has a keyword, such as `clearselectors`, or a prefix, such as `&`.
+    pub fn has_keyword(self, word: &str) -> bool {
+        acl::rules(self.catalog).iter().any(|rule| rule.text == word && rule.since <= self.version)
+    }
+
+    /// Whether both have the same commands in the same categories.
+    pub fn is_same_version(self, other: AclDialect) -> bool {
+        (self.catalog, self.version) == (other.catalog, other.version)
+    }
+
+    pub(super) fn has_command(self, name: &str, sub: Option<&str>) -> bool {
+        acl::command(self.catalog, name, sub).is_some_and(|command| command.at(self.version).is_some())
+    }
+
+    pub(super) fn has_subcommands_of(self, name: &str) -> bool {
+        acl::subcommands(self.catalog, name, self.version).next().is_some()
+    }
+
+    pub(super) fn validates_subcommands(self) -> bool {
+        acl::behaviour(self.catalog, self.version)
+            .is_some_and(|behaviour| behaviour.subcommands == SubcommandRules::KnownOnly)
+    }
+}
