@@ -3,14 +3,11 @@
 use std::net::IpAddr;
 
 use cachewright_diagnostic::Span;
-use cachewright_model::users::{AclSelector, Permissions};
+use cachewright_model::users::{AclSelector, DEFAULT_USER, Permissions};
 use cachewright_model::{Deployment, Model, Node, Origin, Setting, SettingValue, Settings, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::text::acl::{AclRule, write_rule};
 use cachewright_servers::value::Value;
-
-/// The user of unauthenticated connections.
-pub(super) const DEFAULT_USER: &str = "default";
 
 /// The first version where `bind` does not turn off protected mode (networking.c of 6.2.14 and 7.0.15).
 const PROTECTED_MODE_IGNORES_BIND: Version = Version::new(7, 0, 0);

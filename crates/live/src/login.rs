@@ -1,14 +1,13 @@
 //! Chooses each node's login: from the command line, or else from the spec.
 
 use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Login, Node, NodeKind, Setting, SettingValue, User};
 use cachewright_servers::catalog::sentinel::behaviour;
 use cachewright_servers::text::acl::Sensitive;
 
 use super::fleet::{FleetAccess, LoginOverride};
 use super::query::Credentials;
-
-const DEFAULT_USER: &str = "default";
 
 /// The login for a node, without the password.
 #[derive(Debug, Clone, PartialEq, Eq)]

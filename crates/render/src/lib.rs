@@ -70,7 +70,6 @@ pub use self::manifest::render_manifest;
 pub use self::node_dirs::node_dirs;
 pub use self::node_layout::{NodeLayout, client_files, number_setting, service_type, start_stamp};
 pub use self::renderer::{FileLocation, Renderer};
-pub use self::secret::password_hash;
 pub use self::server_conf::conf_file_name;
 pub use self::templates::{FILTERS, Template, environment};
 pub use self::unit_dirs::{UnitDirs, normalize};

@@ -1,10 +1,9 @@
 //! Resolves secrets for `render --with-secrets`.
 
-use cachewright_model::spec::{SecretRef, UserPassword};
+use cachewright_model::spec::SecretRef;
 use cachewright_model::{Secret, SecretSource};
 
 use super::artifact::{SecretLocation, SecretSlot};
-use super::bytes::sha256_hex;
 use super::error::RenderErrorKind;
 
 /// Looks up secrets during rendering. Without a source, files are rendered without secrets.
@@ -36,16 +35,6 @@ impl SecretResolver<'_> {
             },
         }
     }
-}
-
-/// The SHA-256 of a user's password. `None` if the secret is declared as `hashed`, but is not a valid hash.
-pub fn password_hash(password: &UserPassword, secret: &Secret) -> Option<String> {
-    if !password.hashed {
-        return Some(sha256_hex(&secret.0));
-    }
-    let is_hex_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-    let hash = String::from_utf8(secret.0.clone()).ok()?;
-    (hash.len() == 64 && hash.as_bytes().iter().all(is_hex_digit)).then_some(hash)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use super::artifact::{GROUP_READABLE_MODE, InstallPolicy, SecretLocation, Secret
 use super::bytes::Bytes;
 use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
-use super::secret::{SecretResolver, password_hash};
+use super::secret::SecretResolver;
 
 /// Adds the same file for every node, if the deployment declares users.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
@@ -46,7 +46,8 @@ fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<Secre
         let location = SecretLocation::for_password(&user.name.value, password);
         let (secret, slot) = resolver.resolve(&password.secret, location)?;
         if let Some(secret) = secret {
-            let hash = password_hash(password, &secret)
+            let hash = password
+                .sha256(&secret)
                 .ok_or_else(|| RenderErrorKind::InvalidHash { secret: password.secret.clone() })?;
             hashes.push(AclRule::AddHash(Sensitive(hash)));
         }

@@ -48,7 +48,7 @@ fn every_changed_user_is_reported_alone() {
         let mut changes: Vec<(&str, &[&str], &str, bool)> = vec![
             ("app", &["+flushall"], "it may also run flushall", false),
             ("app", &["-get"], "it may not run get", true),
-            ("app", &["~other:*"], "its keys, channels or databases differ", false),
+            ("app", &["~other:*"], "it may also use ~other:*", false),
             ("app", &["off"], "it is off", true),
             ("app", &["nopass"], "it accepts any password", false),
             ("app", &[">another"], "1 accepted password is not in the spec", false),
@@ -63,17 +63,15 @@ fn every_changed_user_is_reported_alone() {
             ("more", &["on"], "", false),
         ];
         if supports_channels {
-            changes.push((
-                "app",
-                &["resetchannels", "&news"],
-                "its keys, channels or databases differ",
-                false,
-            ));
+            // Before 7.0, the user of the spec has all channels.
+            let had_all = server.catalog_version().major < 7;
+            let note = if had_all { "it lacks all channels" } else { "it may also use &news" };
+            changes.push(("app", &["resetchannels", "&news"], note, had_all));
         }
         if server.catalog_version().major >= 7 {
-            changes.push(("split", &["(~x +get)"], "its selectors differ", false));
-            changes.push(("split", &["clearselectors"], "its selectors differ", true));
-            changes.push(("split", &["%W~in:*"], "its keys, channels or databases differ", false));
+            changes.push(("split", &["(~x +get)"], "it may also use (~x ", false));
+            changes.push(("split", &["clearselectors"], "it lacks (%W~out:* +set)", true));
+            changes.push(("split", &["%W~in:*"], "it may also use %W~in:*", false));
         }
         let suggested = || fixes::suggested(&fleet, &["--user", "harness"]);
         let risky_fixes = || fixes::risky_commands(&fleet, &["--user", "harness"]);

@@ -7,15 +7,14 @@ use cachewright_live::{Identity, LiveSettings, MemcachedState, NodeState, Sentin
 use cachewright_model::{
     AnyNode, Deployment, ExpectedValue, Model, Node, NodeKind, Setting, readable_config,
 };
-use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directives};
-use cachewright_servers::catalog::{Target, Version, directive};
-use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
+use cachewright_servers::catalog::sentinel::{SentinelScope, directives};
+use cachewright_servers::catalog::{Target, directive};
+use cachewright_servers::text::acl::Sensitive;
 
 use super::group::roles;
 use super::memcached;
 use super::secrets::SecretCache;
 use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
-use super::users::{DeclaredUsers, channels_open, expected_users};
 
 /// The expected state of `node`. It is reported with the engine and version of `compared_with`, so that only settings
 /// and users differ.
@@ -32,10 +31,7 @@ pub(crate) fn expected(
     let AnyNode { deployment, node } = *node;
     match deployment.kind {
         NodeKind::Server => {
-            let channels = compared_with.setting("acl-pubsub-default");
-            NodeState::Server(Box::new(expected_server_state(
-                deployment, node, target, identity, channels, secrets,
-            )))
+            NodeState::Server(Box::new(expected_server_state(deployment, node, target, identity, secrets)))
         }
         NodeKind::Sentinel => NodeState::Sentinel(Box::new(self::expected_sentinel_state(
             model, deployment, node, identity, secrets,
@@ -55,7 +51,6 @@ fn expected_server_state(
     node: &Node,
     target: Target,
     identity: Identity,
-    channels: Option<&Setting>,
     secrets: &SecretCache<'_>,
 ) -> ServerState {
     let mut settings = Vec::new();
@@ -75,43 +70,15 @@ fn expected_server_state(
         let names = row.directive.revisions.iter().map(|facts| facts.name);
         settings.extend(names.map(|name| (name, printed.clone())));
     }
-    let users = DeclaredUsers::for_server(deployment, node, deployment.target.engine);
-    // Default channel permissions depend on the version. Channel rules were added in 6.2.
-    let old = &deployment.target;
-    let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
-    let allowed_all_channels =
-        old.version < Version::new(6, 2, 0) || channels_open(users.acl_pubsub_default, &old);
-    let rule = if allowed_all_channels { AclRule::AllChannels } else { AclRule::ResetChannels };
-    let channels = (allowed_all_channels != channels_open(channels, &identity)).then_some(rule);
     ServerState {
         info: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect()),
-        users: Ok(acl_list(&users, identity.version, channels.as_ref(), secrets)),
+        users: Ok(Sensitive(Vec::new())),
         cluster_nodes: None,
         cluster_info: None,
         certificate: None,
         identity,
     }
-}
-
-/// Users as `ACL LIST` prints them, with an explicit rule for channels if there is one.
-fn acl_list(
-    users: &DeclaredUsers<'_>,
-    version: Version,
-    channels: Option<&AclRule>,
-    secrets: &SecretCache<'_>,
-) -> Sensitive<Vec<Vec<u8>>> {
-    let accounts = expected_users(users, version, secrets).into_iter();
-    let lines = accounts.filter_map(|(name, account)| {
-        let mut rules = account.rules;
-        // A disabled user has no use for channels.
-        let is_on = rules.first() == Some(&AclRule::On);
-        if is_on && let Some(channels) = channels {
-            rules.insert(1, channels.clone());
-        }
-        write_acl_line(&name, &rules).ok()
-    });
-    Sensitive(lines.collect())
 }
 
 fn expected_sentinel_state(
@@ -156,14 +123,12 @@ fn expected_sentinel_state(
         }
         monitored.insert(monitor.master_name.clone(), fields);
     }
-    let has_users = behaviour(set.target, version).is_some_and(|features| features.users);
-    let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
     SentinelState {
         info: BTreeMap::new(),
         monitored: Ok(monitored),
         peers: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect::<LiveSettings>()),
-        users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),
+        users: Ok(Sensitive(Vec::new())),
         certificate: None,
         identity,
     }

@@ -5,20 +5,21 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_live::ServerState;
-use cachewright_model::spec::Survives;
-use cachewright_model::users::evaluate_rules;
-use cachewright_model::{Deployment, EffectiveConfig, Managed, Node, ParameterValue, Property, Topology};
+use cachewright_model::spec::{SecretRef, Survives};
+use cachewright_model::users::{Account, Users, UsersOrigin};
+use cachewright_model::{
+    AnyNode, Deployment, EffectiveConfig, Managed, Node, ParameterValue, Property, Secret, SecretSource,
+    Topology,
+};
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::ParameterChange;
-use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::format_size_rounded;
 use strum::VariantArray;
 
 use super::secrets::SecretCache;
 use super::settings::SettingsComparison;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
-use super::users::{display_rules, parse_acl_list};
-use super::{hazards, serving};
+use super::{hazards, serving, users};
 
 /// A deployment on a managed service.
 #[derive(Clone, Copy)]
@@ -26,9 +27,6 @@ struct Cache<'d> {
     deployment: &'d Deployment,
     managed: &'d Managed,
 }
-
-/// The rules of each user that can log in, by name.
-type Logins = Vec<(String, Vec<AclRule>)>;
 
 /// Where the old side of a comparison comes from.
 #[derive(Clone, Copy)]
@@ -117,44 +115,20 @@ impl<'d> Cache<'d> {
         })
     }
 
-    fn logins(self) -> Logins {
-        let deployment = self.deployment;
-        if deployment.users.is_empty() {
-            let is_open = deployment.passwords().next().is_none()
-                && !deployment.platform().capabilities().always_has_password;
-            let mut rules = vec![AclRule::On, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands];
-            if is_open {
-                rules.push(AclRule::NoPass);
-            }
-            return vec![("default".to_owned(), rules)];
-        }
-        let users = deployment.users.iter().filter(|user| deployment.can_log_in(user));
-        users
-            .map(|user| (user.name.value.clone(), user.rules.iter().map(|rule| rule.value.clone()).collect()))
-            .collect()
+    fn users(self) -> Users {
+        let first = self.deployment.nodes.first();
+        first
+            .map(|node| users::declared(&AnyNode::new(self.deployment, node), &NoSecrets))
+            .unwrap_or_default()
     }
+}
 
-    /// Whether two lists of rules grant the same. The services rewrite them, and block some commands for everyone.
-    fn grants_the_same(self, a: &[AclRule], b: &[AclRule]) -> bool {
-        let (target, blocked) = (self.deployment.target, self.managed.service.blocked_commands());
-        let blocked: Vec<AclRule> = blocked
-            .map(|(name, sub)| AclRule::Command {
-                allow: false,
-                name: name.to_owned(),
-                sub: sub.map(str::to_owned),
-            })
-            .collect();
-        let [a, b] = [a, b].map(|rules| {
-            evaluate_rules(
-                rules.iter().chain(&blocked),
-                target,
-                target.versions.first,
-                self.deployment.allows_all_channels_by_default(),
-            )
-        });
-        a.nopass == b.nopass
-            && a.selectors.len() == b.selectors.len()
-            && a.all_selectors().zip(b.all_selectors()).all(|(a, b)| a.is_equivalent(b))
+/// Services never show passwords, and two specs are compared by their references.
+struct NoSecrets;
+
+impl SecretSource for NoSecrets {
+    fn get(&self, _: &SecretRef) -> Option<Secret> {
+        None
     }
 }
 
@@ -238,19 +212,23 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         changes
             .push(Change { note: hazard.map(|hazard| hazard.warning.to_owned()), ..change.action(action) });
     }
-    let (live, mut wanted) = (old.logins(), new.logins());
-    if is_unknown(Property::Users.name()) {
-        changes.push(unreadable(Subject::User("*".to_owned())));
-        // The known ones can still be compared.
-        wanted.retain(|(name, _)| live.iter().any(|(other, _)| other == name));
+    let (mut live, mut wanted) = (old.users(), new.users());
+    if let OldSide::Reported(_) = old_side {
+        let reason = "the service does not report it, or a spec cannot express it";
+        let hides_users = is_unknown(Property::Users.name());
+        if old.deployment.users.is_empty() && (hides_users || is_unknown(Property::Password.name())) {
+            live = if hides_users { Users::unknown(reason) } else { Users::default() };
+        } else {
+            live.origin = UsersOrigin::Reported;
+            if hides_users {
+                live.mark_incomplete(reason);
+            }
+        }
+        live.reduce_to_shown(Account::can_log_in);
+        wanted.reduce_to_shown(Account::can_log_in);
     }
-    if !old.deployment.users.is_empty()
-        || !is_unknown(Property::Users.name()) && !is_unknown(Property::Password.name())
-    {
-        changes.extend(user_changes(new, &live, &wanted));
-    }
+    changes.extend(users::changes(&live, &wanted, false).into_iter().map(in_place));
     if let OldSide::Spec = old_side {
-        changes.extend(password_changes(old.deployment, new.deployment));
         changes.extend(
             replaced_by
                 .first()
@@ -280,49 +258,9 @@ fn parameter_pairs<'d>(
     })
 }
 
-fn user_changes(cache: Cache<'_>, live: &Logins, wanted: &Logins) -> Vec<Change> {
-    let names: BTreeSet<&String> = live.iter().chain(wanted).map(|(name, _)| name).collect();
-    let change = |name: &String| {
-        let [live, wanted] =
-            [live, wanted].map(|all| all.iter().find(|(other, _)| other == name).map(|(_, rules)| rules));
-        if live.zip(wanted).is_some_and(|(live, wanted)| cache.grants_the_same(live, wanted)) {
-            return None;
-        }
-        let span = cache.deployment.user(name).map_or(cache.deployment.name.span, |user| user.name.span);
-        let [before, after] = [live, wanted].map(|rules| rules.map(|rules| display_rules(rules)));
-        let is_open =
-            |rules: Option<&Vec<AclRule>>| rules.is_some_and(|rules| rules.contains(&AclRule::NoPass));
-        let allows_anonymous_access = is_open(live) && !is_open(wanted);
-        let note = if allows_anonymous_access {
-            Some("anyone can log in as this user; afterwards, clients need a password")
-        } else {
-            wanted.is_none().then_some("its clients can no longer log in then")
-        };
-        Some(Change {
-            note: note.map(str::to_owned),
-            allows_anonymous_access,
-            ..changed(Subject::User(name.clone()), before, after, Some(span)).action(manual("in place"))
-        })
-    };
-    names.into_iter().filter_map(change).collect()
-}
-
-fn password_changes(old: &Deployment, new: &Deployment) -> Option<Change> {
-    let [before, after] =
-        [old, new].map(|deployment| deployment.passwords().map(ToString::to_string).collect::<BTreeSet<_>>());
-    let only_in = |a: &BTreeSet<String>, b| {
-        Some(a.difference(b).cloned().collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
-    };
-    let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
-    let note = match &new.platform().advice().new_password {
-        Some(note) if new.users.is_empty() && added.is_some() => note,
-        _ => "clients that use an old one can no longer log in",
-    };
-    let note = removed.is_some().then(|| note.to_owned());
-    (before != after).then(|| Change {
-        note,
-        ..changed(Subject::Runtime("passwords"), removed, added, None).action(manual("in place"))
-    })
+fn in_place(change: Change) -> Change {
+    let risk = if let Some(Action::Risky { risk, .. }) = &change.action { Some(risk.clone()) } else { None };
+    Change { note: change.note.clone().or(risk), ..change }.action(manual("in place"))
 }
 
 /// Compares what the endpoint shows in INFO, ACL LIST and CONFIG GET. What a service never shows is left out.
@@ -349,20 +287,11 @@ pub(super) fn compare_endpoint(
             Some(deployment.version_span),
         ));
     }
-    let listed = server.users.as_ref().ok().map(|lines| parse_acl_list(&lines.0));
-    let listed = listed.and_then(|(users, _)| {
-        users.into_iter().map(|(name, rules)| Some((name, rules.ok()?))).collect::<Option<Logins>>()
-    });
-    match listed {
-        Some(mut live) => {
-            live.retain(|(_, rules)| rules.contains(&AclRule::On));
-            changes.extend(user_changes(cache, &live, &cache.logins()));
-        }
-        None => changes.push(Change::unreadable(
-            Subject::User("*".to_owned()),
-            "ACL LIST is refused, or cannot be parsed",
-        )),
-    }
+    let [mut listed, mut declared] =
+        users::listed_and_declared(&AnyNode::new(deployment, node), identity, &server.users, secrets);
+    listed.reduce_to_shown(|account| account.permissions.enabled);
+    declared.reduce_to_shown(Account::can_log_in);
+    changes.extend(users::changes(&listed, &declared, false));
     changes.extend(serving::compare(server));
     // Commands would be refused, or undone by the service.
     changes.into_iter().map(|change| Change { action: None, ..change }).collect()

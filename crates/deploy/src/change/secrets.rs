@@ -25,6 +25,12 @@ impl<'s> SecretCache<'s> {
     }
 }
 
+impl SecretSource for SecretCache<'_> {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
+        SecretCache::get(self, reference)
+    }
+}
+
 /// Explains which secret is missing.
 pub(super) fn missing_secret_reason(reference: &SecretRef) -> String {
     match reference {

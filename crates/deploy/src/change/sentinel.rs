@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{Identity, LiveSettings, SentinelState};
-use cachewright_model::{Deployment, Model, Node, Setting, SettingValue};
+use cachewright_model::{AnyNode, Deployment, Model, Node, Setting, SettingValue};
 use cachewright_servers::catalog::sentinel::{
     SentinelDirective, SentinelFacts, SentinelScope, behaviour, directives,
 };
@@ -155,29 +155,11 @@ impl SentinelComparison<'_> {
         differs.then(|| changed(LOGLEVEL, span, ComparedValue::Text(wanted.clone()), actual, &wanted))
     }
 
-    /// Compares its users, if the version has any. Users in `user` lines or an `aclfile` are not compared.
     fn compare_users(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
-        let features = behaviour(self.identity.engine, self.identity.version);
-        let setting = |name| self.sentinel_set.setting(self.sentinel, name);
-        let has_declared_users = !self.sentinel_set.users.is_empty();
-        let has_raw_users = ["user", "aclfile"].iter().any(|name| setting(name).is_some());
-        if (has_raw_users && !has_declared_users) || !features.is_some_and(|features| features.users) {
-            return;
-        }
-        match &reported.users {
-            Ok(lines) => {
-                let declared = users::DeclaredUsers::for_sentinel(
-                    self.sentinel_set,
-                    self.sentinel,
-                    self.identity.engine,
-                );
-                users::compare(&declared, self.identity, &lines.0, self.secrets, false, differences);
-            }
-            Err(error) => {
-                let subject = Subject::User("*".to_owned());
-                differences.push(Change::unreadable(subject, format!("ACL LIST: {error}")));
-            }
-        }
+        let node = AnyNode::new(self.sentinel_set, self.sentinel);
+        let [listed, declared] =
+            users::listed_and_declared(&node, self.identity, &reported.users, self.secrets);
+        differences.extend(users::changes(&listed, &declared, false));
     }
 }
 

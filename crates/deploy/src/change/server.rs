@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{Identity, ServerState};
-use cachewright_model::{Deployment, Node};
+use cachewright_model::{AnyNode, Deployment, Node};
 use cachewright_servers::catalog::Target;
 
 use super::secrets::SecretCache;
@@ -64,16 +64,9 @@ pub(super) fn compare(
         change.class.is_drift() && change.subject == Subject::Setting(REQUIREPASS.to_owned())
     };
     let requirepass_differs = changes.iter().any(requirepass);
-    match &server.users {
-        Ok(lines) => {
-            let declared = users::DeclaredUsers::for_server(deployment, node, identity.engine);
-            users::compare(&declared, identity, &lines.0, secrets, requirepass_differs, &mut changes);
-        }
-        Err(error) => {
-            let subject = Subject::User("*".to_owned());
-            changes.push(Change::unreadable(subject, format!("ACL LIST: {error}")));
-        }
-    }
+    let [listed, declared] =
+        users::listed_and_declared(&AnyNode::new(deployment, node), identity, &server.users, secrets);
+    changes.extend(users::changes(&listed, &declared, requirepass_differs));
     changes
 }
 

@@ -12,12 +12,10 @@ use cachewright_servers::value::{Value, parse_config_get};
 use super::hazards::hazard;
 use super::secrets::{SecretCache, missing_secret_reason};
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
+use super::users::ANONYMOUS_ACCESS_NOTE;
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
-
-/// The note for a server without a password.
-pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
 
 pub(super) struct SettingsComparison<'s> {
     pub(super) deployment: &'s Deployment,

@@ -4,6 +4,7 @@ use std::fmt;
 
 use cachewright_diagnostic::{Help, Span, Syntax};
 use cachewright_model::spec::SecretRef;
+use cachewright_model::users::AccessDifference;
 
 /// What a difference is about. Reports are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
@@ -282,6 +283,8 @@ pub struct Change {
     pub note: Option<String>,
     /// Whether it allows anonymous access. Such a difference is reported first.
     pub allows_anonymous_access: bool,
+    /// What changes for the clients of a user that both sides have.
+    pub access: Option<Box<AccessDifference>>,
 }
 
 impl Change {
@@ -300,6 +303,7 @@ impl Change {
             span: None,
             note: None,
             allows_anonymous_access: false,
+            access: None,
         }
     }
 

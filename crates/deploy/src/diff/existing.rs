@@ -107,6 +107,12 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     if let Some(Action::Edit(_, syntax)) = &mut change.action {
         *syntax = new.sources().syntax(Some(new.server.start_span()));
     }
+    // Import makes up the names of the secrets.
+    if let Some(access) = &mut change.access {
+        for password in access.added_passwords.iter_mut().chain(&mut access.removed_passwords) {
+            password.reference = None;
+        }
+    }
     let Some(name) = directive_name(&change.subject) else { return };
     for (value, server) in [(&mut change.live, old), (&mut change.wanted, new)] {
         let is_secret =
@@ -123,6 +129,7 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     let is_hidden = !is_password && (old.is_confidential(&name) || new.is_confidential(&name));
     if is_hidden {
         (change.live, change.wanted) = (ComparedValue::Unknown, ComparedValue::Unknown);
+        change.access = None;
     }
     // A new command line means a new container or process. The commands would also show hidden values.
     if is_hidden || old.is_flag(&name) || new.is_flag(&name) {

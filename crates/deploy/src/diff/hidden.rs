@@ -1,16 +1,15 @@
-//! Changes that servers do not report, so the specs are compared directly: password references, Sentinel credentials,
+//! Changes that servers do not report, so the specs are compared directly: Sentinel credentials,
 //! and some memcached options.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, User};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, NodeKind};
 use cachewright_servers::catalog::memcached::option;
 use cachewright_servers::catalog::sentinel::directive;
 
-use crate::change::users::EXTRA_PASSWORD;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
+use crate::change::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 pub(super) fn add_unreported_changes(
     old: &Model,
@@ -21,11 +20,7 @@ pub(super) fn add_unreported_changes(
 ) {
     let (before, after) = (old_node.deployment, new_node.deployment);
     match (before.kind, after.kind) {
-        (NodeKind::Server, NodeKind::Server) => {
-            compare_password_references(&before.users, &after.users, changes);
-        }
         (NodeKind::Sentinel, NodeKind::Sentinel) => {
-            compare_password_references(&before.users, &after.users, changes);
             for (deployment, _, monitor) in new.monitored_deployments(after) {
                 let same = old
                     .monitored_deployments(before)
@@ -44,62 +39,6 @@ pub(super) fn add_unreported_changes(
             compare_unreported_options(old_node.node, new_node.node, &is_hidden, changes);
         }
         _ => {}
-    }
-}
-
-/// Replaces changes of password hashes with changes of their references, which are more readable. The commands are
-/// kept.
-fn compare_password_references(old: &[User], new: &[User], changes: &mut Vec<Change>) {
-    let names = |user: &User| -> BTreeSet<String> {
-        user.passwords
-            .iter()
-            .map(|password| {
-                let suffix = if password.value.hashed { " (hashed)" } else { "" };
-                format!("{}{suffix}", password.value.secret)
-            })
-            .collect()
-    };
-    for user in new {
-        let name = &user.name.value;
-        let Some(before) = old.iter().find(|other| other.name.value == *name) else { continue };
-        let is_for_user = |change: &Change| change.subject == Subject::User(name.clone());
-        let is_hash_change = |change: &Change| {
-            let is_count = matches!(&change.live, ComparedValue::Text(text) if text.contains(EXTRA_PASSWORD));
-            is_for_user(change) && (change.wanted == ComparedValue::Secret || is_count)
-        };
-        let (hashes, others): (Vec<Change>, Vec<Change>) =
-            std::mem::take(changes).into_iter().partition(is_hash_change);
-        *changes = others;
-        let (old_names, new_names) = (names(before), names(user));
-        if old_names == new_names {
-            continue;
-        }
-        let commands = hashes.iter().chain(changes.iter().filter(|change| is_for_user(change)));
-        let commands: Vec<ServerCommand> = commands
-            .filter_map(|change| match &change.action {
-                Some(Action::Commands(commands) | Action::Risky { commands, .. }) => Some(commands.clone()),
-                _ => None,
-            })
-            .flatten()
-            .collect();
-        let keeps_all = old_names.is_subset(&new_names);
-        let action = if keeps_all {
-            Action::Commands(commands)
-        } else {
-            let risk = "new logins with an old password fail; connections stay open".to_owned();
-            Action::Risky { kind: Some(Risk::Lockout), risk, user: None, commands }
-        };
-        let to_value = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
-            names if names.is_empty() => ComparedValue::Absent,
-            names => ComparedValue::Text(names.join(", ")),
-        };
-        let change = Change::new(
-            Subject::Password(name.clone()),
-            ChangeClass::Changed,
-            to_value(&new_names),
-            to_value(&old_names),
-        );
-        changes.push(change.action(action).with_span(Some(user.name.span)));
     }
 }
 

@@ -25,7 +25,7 @@ use crate::change::expected::expected;
 use crate::change::group::monitor;
 use crate::change::secrets::SecretCache;
 use crate::change::{
-    Action, Change, ChangeClass, ComparedValue, NodeReport, Risk, Subject, compare_node, order,
+    Action, Change, ChangeClass, ComparedValue, NodeReport, Risk, Subject, compare_node, order, users,
 };
 
 /// A checked spec with its rendered files.
@@ -186,6 +186,11 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     let mut diff = Diff::default();
     for (((old_node, new_node), (_, state)), report) in pairs.matched.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
+        changes.retain(|change| !matches!(change.subject, Subject::User(_)));
+        let requirepass_differs =
+            changes.iter().any(|change| change.subject == Subject::Setting("requirepass".to_owned()));
+        let [old_users, new_users] = [old_node, new_node].map(|node| users::declared(node, &secrets));
+        changes.extend(users::changes(&old_users, &new_users, requirepass_differs));
         // The planner gets `reported`. A default that comes with the new version needs no step of its own.
         let comparable = changes
             .iter()
@@ -202,14 +207,13 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
                 Some(_) if upgrade::is_default_change(&change) => {
                     upgrade::default_change(change, old_node, new_node)
                 }
-                Some(_) if upgrade::has_same_rules(&change, old_node, new_node) => {
-                    upgrade::channel_change(change, new_node)
+                _ if matches!(change.subject, Subject::User(_)) => {
+                    Change { class: ChangeClass::Changed, ..change }
                 }
                 _ => as_spec_change(change, old_node, new_node),
             })
             .collect();
         changes.extend(upgrade);
-        changes.extend(upgrade::permission_changes(old_node, new_node));
         changes.extend(nodes::rename_change(old_node, new_node));
         hidden::add_unreported_changes(old.model, new.model, old_node, new_node, &mut changes);
         changes.extend(nodes::service_change(old_node, new_node));
@@ -293,17 +297,10 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
                     Some(Action::Risky { kind: None, risk: risk.to_owned(), user: None, commands });
             }
         }
-        // The default user in the ACL file overrides `requirepass`.
-        Subject::Setting(name) if name == "requirepass" && has_users(new_node) => change.action = None,
         // `SENTINEL MONITOR` needs the current primary, which only the running servers know.
         Subject::Watch(_) if change.live == ComparedValue::Absent => change.action = Some(Action::Restart),
         Subject::Watch(_) if matches!(change.action, Some(Action::Manual(_))) => {
             change.action = Some(Action::Restart);
-        }
-        Subject::User(_) if change.wanted == ComparedValue::Absent => {
-            if let Some(Action::Risky { risk, .. }) = &mut change.action {
-                *risk = String::from("this disconnects its clients; check CLIENT LIST");
-            }
         }
         _ => {}
     }
@@ -315,10 +312,6 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         }
     }
     change
-}
-
-fn has_users(node: &AnyNode<'_>) -> bool {
-    !node.deployment.users.is_empty()
 }
 
 /// The name of the secret that a setting refers to.

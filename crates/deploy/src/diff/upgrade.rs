@@ -2,14 +2,11 @@
 
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
 use cachewright_live::NodeState;
-use cachewright_model::{AnyNode, User, users};
-use cachewright_servers::catalog::{
-    Engine, MinorVersion, Target, Version, VersionCommands, acl, directive, minor, supported_minors,
-};
+use cachewright_model::AnyNode;
+use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::value::{Defaults, Value};
 
 use crate::change::hazards::hazard;
-use crate::change::users::abbreviated_list;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
 /// The change to another engine or version.
@@ -127,101 +124,6 @@ fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
         _ => Literal::Lines(old.to_lines().iter().map(decode).collect()),
     };
     Some(Suggestion::set(name, value))
-}
-
-/// The users whose rules stay the same.
-fn unchanged_users<'m>(old_node: &AnyNode<'m>, new_node: &AnyNode<'m>) -> impl Iterator<Item = &'m User> {
-    let same = |user: &User, other: &User| user.name.value == other.name.value && same_rules(user, other);
-    let old = declared_users(old_node);
-    declared_users(new_node).iter().filter(move |user| old.iter().any(|old| same(old, user)))
-}
-
-/// Whether a change is about a user with the same rules.
-pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> bool {
-    matches!(&change.subject, Subject::User(name) if unchanged_users(old_node, new_node).any(|user| user.name.value == *name))
-}
-
-/// Describes a change of channel permissions that is caused by a different version default.
-pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
-    let supports_channel_rules = new_node.target().versions.first >= Version::new(6, 2, 0);
-    let had_all_channels =
-        matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
-    let rule = if had_all_channels { "allchannels" } else { "resetchannels" };
-    let action =
-        supports_channel_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
-    Change { class: ChangeClass::Changed, action, note: None, ..change }
-}
-
-/// Commands that users gain or lose: with other rules, another order of them, or the categories of another version.
-pub(super) fn permission_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
-    let (old, new) = (old_node.target(), new_node.target());
-    let previous =
-        |user: &User| declared_users(old_node).iter().find(|old| old.name.value == user.name.value);
-    declared_users(new_node)
-        .iter()
-        .filter_map(|user| Some((previous(user)?, user)))
-        .filter(|(old_user, user)| old != new || !same_rules(old_user, user))
-        .flat_map(|(old_user, user)| compare_permissions(old_user, user, old, new))
-        .collect()
-}
-
-fn same_rules(a: &User, b: &User) -> bool {
-    a.rules.iter().map(|rule| &rule.value).eq(b.rules.iter().map(|rule| &rule.value))
-}
-
-fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
-    &node.deployment.users
-}
-
-fn compare_permissions(
-    old_user: &User,
-    user: &User,
-    old: &Target,
-    new: &Target,
-) -> impl Iterator<Item = Change> {
-    let permissions_on = |user: &User, target: &Target| {
-        users::evaluate_rules(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
-    };
-    let (before, after) = (permissions_on(old_user, old), permissions_on(user, new));
-    let old_commands = VersionCommands::for_version(old.catalog, old.versions.last);
-    let (mut gained, mut lost) = (Vec::new(), Vec::new());
-    for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
-        let (name, sub) =
-            command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
-        let old_subcommand = if old_commands.has_subcommands { sub } else { None };
-        let existed = acl::command(old, name, old_subcommand)
-            .is_some_and(|command| command.at(old.versions.last).is_some());
-        // A command with subcommands is skipped, because each subcommand is compared separately.
-        let has_subcommands = acl::subcommands(new, command.name, new.versions.last).next().is_some();
-        // Before 7.0, `+config` allows all subcommands: only those that the user had may be suggested.
-        let old_subcommands: Vec<_> =
-            acl::subcommands(old, command.name, old.versions.last).map(|command| command.name).collect();
-        let is_lost = |full: &&str| {
-            let sub = full.split('|').nth(1);
-            sub != Some("help") && before.allows(name, sub) && !after.allows(name, sub)
-        };
-        if !has_subcommands && !old_subcommands.is_empty() && !after.allows(name, None) {
-            lost.extend(old_subcommands.into_iter().filter(is_lost).map(str::to_owned));
-            continue;
-        }
-        match (before.allows(name, sub), after.allows(name, sub)) {
-            _ if !existed || has_subcommands || sub == Some("help") => {}
-            (true, false) => lost.push(command.name.to_owned()),
-            (false, true) => gained.push(command.name.to_owned()),
-            _ => {}
-        }
-    }
-    let change = |verb: &str, names: &[String]| {
-        let subject = Subject::User(user.name.value.clone());
-        let text = ComparedValue::Text(format!("{verb} {}", abbreviated_list(names)));
-        let change = Change::new(subject, ChangeClass::Changed, text, ComparedValue::Unknown)
-            .with_span(Some(user.name.span));
-        (!names.is_empty()).then_some(change)
-    };
-    let keep = Action::Manual(format!("to prevent this, add `+{}` to its rules", lost.join(" +")));
-    let lost = change("loses", &lost)
-        .map(|change| Change { action: same_rules(old_user, user).then_some(keep), ..change });
-    lost.into_iter().chain(change("gains", &gained))
 }
 
 #[cfg(test)]

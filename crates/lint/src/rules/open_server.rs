@@ -2,12 +2,13 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
-    Authentication, DEFAULT_USER, Reachability, authentication, default_user, has_invalid_auth_settings,
-    is_harmless, node_reachability, protected_mode_applies, requires_client_certificate,
+    Authentication, Reachability, authentication, default_user, has_invalid_auth_settings, is_harmless,
+    node_reachability, protected_mode_applies, requires_client_certificate,
 };
 use crate::rule;
 use crate::runtime::{HostedServer, Program};

@@ -1,11 +1,12 @@
 //! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{
-    DEFAULT_USER, Reachability, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
+    Reachability, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
     node_reachability, password_syntax, requires_client_certificate,
 };
 use crate::rule;

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Span, Spanned};
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::users::Permissions;
+use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Deployment, Model, SettingValue, Topology, User};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::text::acl::AclRule;
@@ -10,8 +10,8 @@ use cachewright_servers::value::Value;
 
 use super::undone_rule;
 use crate::access::{
-    Authentication, DEFAULT_USER, abbreviated_quoted_list, authentication, format_acl_rule,
-    has_invalid_auth_settings, has_unmanaged_users,
+    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_auth_settings,
+    has_unmanaged_users,
 };
 use crate::rule;
 

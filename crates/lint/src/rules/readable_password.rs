@@ -2,10 +2,10 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::users::{evaluate_rules, replication_rules};
+use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
 use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, User};
 
-use crate::access::{DEFAULT_USER, has_invalid_auth_settings};
+use crate::access::has_invalid_auth_settings;
 use crate::rule;
 
 rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);

@@ -8,7 +8,7 @@ use cachewright_servers::catalog::sentinel;
 use cachewright_servers::text::acl::{AclFile, AclRule, Sensitive};
 
 use super::{AclDialect, DEFAULT_USER, Permissions, evaluate_rules, password_hash};
-use crate::spec::{Platform, UserPassword};
+use crate::spec::UserPassword;
 use crate::{AnyNode, SecretSource, Setting};
 
 /// The users of a server. The default value stands for a server without ACLs, which is never compared.
@@ -78,7 +78,8 @@ impl Users {
             let requirepass = node.setting("requirepass");
             let reference = requirepass.and_then(Setting::secret);
             // The service generates a password if it gets none.
-            let has_password = reference.is_some() || deployment.platform() == Platform::RedisCloud;
+            let has_password =
+                reference.is_some() || deployment.platform().capabilities().always_has_password;
             let mut account = Account::built_in((!has_password).then_some(AclRule::NoPass), dialect);
             account.permissions.has_password = has_password;
             account.span = requirepass.and_then(|setting| setting.value_span).or(Some(deployment.name.span));
@@ -195,7 +196,8 @@ impl Account {
         hashes.dedup();
         let mut permissions = evaluate_rules(&rules, dialect.catalog, dialect.version, dialect.channels_open);
         permissions.has_password = !hashes.is_empty();
-        let passwords = hashes.into_iter().map(|hash| Password { reference: None, hash: Some(Sensitive(hash)) });
+        let passwords =
+            hashes.into_iter().map(|hash| Password { reference: None, hash: Some(Sensitive(hash)) });
         Account { rules, passwords: passwords.collect(), permissions, skips_sanitizing, dialect, span: None }
     }
 

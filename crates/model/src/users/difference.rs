@@ -12,13 +12,31 @@ use crate::spec::UserPassword;
 /// A user that is not the same on two servers, or may not be.
 #[derive(Debug, Clone)]
 pub enum UserDifference<'u> {
-    Added { name: &'u str, new: &'u Account },
-    Removed { name: &'u str, old: &'u Account },
-    Changed { name: &'u str, old: &'u Account, new: &'u Account, access: Box<AccessDifference> },
+    Added {
+        name: &'u str,
+        new: &'u Account,
+    },
+    Removed {
+        name: &'u str,
+        old: &'u Account,
+    },
+    Changed {
+        name: &'u str,
+        old: &'u Account,
+        new: &'u Account,
+        access: Box<AccessDifference>,
+    },
     /// Its passwords cannot be compared without the secret of this one. The rest of the user was compared.
-    UnknownPassword { name: &'u str, new: &'u Account, password: &'u UserPassword },
+    UnknownPassword {
+        name: &'u str,
+        new: &'u Account,
+        password: &'u UserPassword,
+    },
     /// Its rules could not be read. Without a name, there may be more users.
-    Unknown { name: Option<&'u str>, reason: &'u str },
+    Unknown {
+        name: Option<&'u str>,
+        reason: &'u str,
+    },
 }
 
 impl<'u> UserDifference<'u> {
@@ -85,7 +103,9 @@ pub fn compare_users<'u>(old: &'u Users, new: &'u Users) -> Vec<UserDifference<'
             (Some(Err(reason)), _) | (_, Some(Err(reason))) => {
                 differences.push(UserDifference::Unknown { name: Some(name), reason });
             }
-            (Some(Ok(old)), Some(Ok(new))) => differences.extend(compare_accounts(name, old, new, &is_blocked)),
+            (Some(Ok(old)), Some(Ok(new))) => {
+                differences.extend(compare_accounts(name, old, new, &is_blocked))
+            }
             (None, Some(Ok(account))) if old.incomplete.is_none() => {
                 differences.push(UserDifference::Added { name, new: account });
             }
@@ -132,7 +152,11 @@ fn compare_accounts<'u>(
     if access.changes_permissions() || access.changes_passwords() {
         differences.push(UserDifference::Changed { name, old, new, access: Box::new(access) });
     }
-    differences.extend(unknown_password.map(|password| UserDifference::UnknownPassword { name, new, password }));
+    differences.extend(unknown_password.map(|password| UserDifference::UnknownPassword {
+        name,
+        new,
+        password,
+    }));
     differences
 }
 
@@ -179,7 +203,8 @@ fn only_in(account: &Account, other: &Account, is_blocked: &IsBlocked<'_>) -> Ve
 
 /// The selectors in parentheses that are in effect, each with its rule.
 fn written_selectors(account: &Account) -> impl Iterator<Item = (&AclRule, &AclSelector)> {
-    let rules: Vec<&AclRule> = account.rules.iter().filter(|rule| matches!(rule, AclRule::Selector(_))).collect();
+    let rules: Vec<&AclRule> =
+        account.rules.iter().filter(|rule| matches!(rule, AclRule::Selector(_))).collect();
     // Any before them were cleared.
     let cleared = rules.len().saturating_sub(account.permissions.selectors.len());
     rules.into_iter().skip(cleared).zip(&account.permissions.selectors)
@@ -337,7 +362,9 @@ mod tests {
         };
         match compare_users(old, new).as_slice() {
             [] => Default::default(),
-            [UserDifference::Changed { access, .. }] => [&access.gained, &access.lost, &access.kept].map(text),
+            [UserDifference::Changed { access, .. }] => {
+                [&access.gained, &access.lost, &access.kept].map(text)
+            }
             other => panic!("{other:?}"),
         }
     }

@@ -123,9 +123,10 @@ impl AclSelector {
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
     pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
         let Some(sub) = sub else { return self.has_command_bit(name, None) };
-        let is_subcommand = acl::command(self.context.dialect.catalog, name, Some(sub)).is_some_and(|command| {
-            self.context.commands.has_subcommands && command.at(self.context.dialect.version).is_some()
-        });
+        let is_subcommand =
+            acl::command(self.context.dialect.catalog, name, Some(sub)).is_some_and(|command| {
+                self.context.commands.has_subcommands && command.at(self.context.dialect.version).is_some()
+            });
         if is_subcommand {
             return self.has_command_bit(name, Some(sub));
         }
@@ -134,7 +135,8 @@ impl AclSelector {
     }
 
     fn has_command_bit(&self, name: &str, sub: Option<&str>) -> bool {
-        acl::command_index(self.context.dialect.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
+        acl::command_index(self.context.dialect.catalog, name, sub)
+            .is_some_and(|index| self.commands.contains(index))
     }
 
     /// The commands and subcommands that are allowed with all arguments.

@@ -141,10 +141,6 @@ impl AclDialect {
         self.version < Version::new(6, 2, 0)
     }
 
-    fn has_subcommands(&self, name: &str) -> bool {
-        acl::subcommands(self.catalog, name, self.version).next().is_some()
-    }
-
     fn commands_in_category<'c>(&'c self, category: &'c str) -> impl Iterator<Item = &'static str> + 'c {
         let has_category = move |command: &&acl::CatalogCommand| {
             command.at(self.version).is_some_and(|facts| facts.categories.contains(&category))
@@ -229,9 +225,7 @@ impl SelectorState {
             AclRule::Channel(_) => {
                 dialect.check_keyword("&")?;
                 if self.all_channels {
-                    return Err(AclRuleError::PatternAfterAllChannels {
-                        by_default: dialect.channels_open,
-                    });
+                    return Err(AclRuleError::PatternAfterAllChannels { by_default: dialect.channels_open });
                 }
             }
             AclRule::Command { allow, name, sub } => {
@@ -291,7 +285,7 @@ impl SelectorState {
         if sub.contains('|') {
             return Err(AclRuleError::UnknownCommand { name: full_name(name, Some(sub)) });
         }
-        if dialect.has_subcommands(name) {
+        if dialect.has_subcommands_of(name) {
             return dialect.check_command(name, Some(sub));
         }
         if allow { Ok(()) } else { Err(AclRuleError::CannotForbidArgument { name: name.to_owned() }) }

@@ -1,14 +1,12 @@
 //! A server's settings and users as typed values. `original` and `rendered` build one from each side of an import.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use cachewright_model::users::{Permissions, evaluate_rules, password_hash};
+use cachewright_model::users::{Account, AclDialect, DEFAULT_USER, Users, compare_users};
 use cachewright_servers::catalog;
-use cachewright_servers::catalog::{Engine, Target, acl, memcached, sentinel};
-use cachewright_servers::text::acl::{AclRule, Sensitive};
+use cachewright_servers::catalog::{Engine, Target, memcached, sentinel};
+use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::{Defaults, Value};
-
-pub(super) const DEFAULT_USER: &str = "default";
 
 /// Besides users and secrets, the settings that decide who can log in, and as which user.
 const LOGIN_SETTINGS: [&str; 8] = [
@@ -94,13 +92,15 @@ impl Snapshot {
     }
 
     pub(super) fn allows_anonymous_access(&self) -> bool {
-        self.account(DEFAULT_USER).is_some_and(|account| account.permissions.nopass)
+        self.accounts().get(DEFAULT_USER).is_some_and(|account: &Account| account.permissions.nopass)
     }
 
     /// Whether the setting or user has the same effect on both servers.
     pub(super) fn agrees_with(&self, other: &Snapshot, key: &Key) -> bool {
         match key {
-            Key::User(name) => self.account(name) == other.account(name),
+            Key::User(name) => compare_users(&self.accounts(), &other.accounts())
+                .iter()
+                .all(|difference| difference.name() != Some(name.as_str())),
             _ => self.effective(key) == other.effective(key),
         }
     }
@@ -137,61 +137,14 @@ impl Snapshot {
         }
     }
 
-    fn account(&self, name: &str) -> Option<Account> {
-        let rules = match self.users.get(name) {
-            Some(rules) => rules.clone(),
-            None if name == DEFAULT_USER => self.builtin_user(),
-            None => return None,
-        };
-        let version = self.target.versions.last;
-        let channels_open = match self.value("acl-pubsub-default") {
-            Some(value) => value.as_enum() == Some("allchannels"),
-            None => acl::behaviour(self.target, version).is_some_and(|behaviour| behaviour.channels_open),
-        };
-        let permissions = evaluate_rules(&rules, self.target, version, channels_open);
-        Some(Account { permissions, password_hashes: password_hashes(&rules) })
-    }
-
-    /// The rules of the default user if it is not declared. With an ACL file, `requirepass` has no effect.
-    fn builtin_user(&self) -> Vec<AclRule> {
-        let login = match (self.text("requirepass"), self.text("aclfile")) {
-            (Some(password), None) => AclRule::AddPassword(Sensitive(password.to_vec())),
-            _ => AclRule::NoPass,
-        };
-        vec![AclRule::On, login, AclRule::AllKeys, AclRule::AllChannels, AclRule::AllCommands]
+    fn accounts(&self) -> Users {
+        let dialect =
+            AclDialect::new(self.target, self.target.versions.last, self.value("acl-pubsub-default"));
+        let requirepass = if self.text("aclfile").is_some() { None } else { self.text("requirepass") };
+        Users::from_rules(self.users.clone(), requirepass, dialect)
     }
 }
 
 pub(super) fn untyped(args: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Value {
     Value::Args(args.into_iter().map(|arg| arg.as_ref().to_vec()).collect())
-}
-
-/// A user after all of its rules.
-struct Account {
-    permissions: Permissions,
-    password_hashes: BTreeSet<String>,
-}
-
-impl PartialEq for Account {
-    fn eq(&self, other: &Self) -> bool {
-        let (a, b) = (&self.permissions, &other.permissions);
-        self.password_hashes == other.password_hashes
-            && (a.enabled, a.nopass, a.selectors.len()) == (b.enabled, b.nopass, b.selectors.len())
-            && a.all_selectors().zip(b.all_selectors()).all(|(a, b)| a.is_equivalent(b))
-    }
-}
-
-fn password_hashes(rules: &[AclRule]) -> BTreeSet<String> {
-    let mut hashes = BTreeSet::new();
-    for rule in rules {
-        match rule {
-            AclRule::AddPassword(password) => _ = hashes.insert(password_hash(&password.0)),
-            AclRule::AddHash(hash) => _ = hashes.insert(hash.0.clone()),
-            AclRule::RemovePassword(password) => _ = hashes.remove(&password_hash(&password.0)),
-            AclRule::RemoveHash(hash) => _ = hashes.remove(&hash.0),
-            AclRule::NoPass | AclRule::ResetPass | AclRule::Reset => hashes.clear(),
-            _ => {}
-        }
-    }
-    hashes
 }

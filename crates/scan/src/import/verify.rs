@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::UnknownScope;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::value::Value;
 
 use super::lines::{LineOutcome, LineReport};
 use super::original::Original;
 use super::rendered::Rendered;
-use super::snapshot::{DEFAULT_USER, Key, untyped};
+use super::snapshot::{Key, untyped};
 use crate::{ConfigKind, ImportedInstance, find_server};
 
 /// Stands for a name that must not be printed.

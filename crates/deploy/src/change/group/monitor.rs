@@ -7,13 +7,13 @@
 use cachewright_live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
+use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
 use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
 use super::roles::{self, monitored_address};
 use super::states::{Observation, StateIndex};
 use crate::change::sentinel::{has_name, value_or_default};
-use crate::change::users::quote_arg;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
 
 /// Adds the differences for each deployment that a sentinel should monitor.
@@ -478,4 +478,9 @@ fn down_flags(flags: &str) -> Option<String> {
     let is_down = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
     let down: Vec<&str> = flags.split(',').filter(is_down).collect();
     (!down.is_empty()).then(|| down.join(", "))
+}
+
+/// A name, quoted for redis-cli.
+fn quote_arg(name: &str) -> String {
+    quote_conf(name.as_bytes()).map_or_else(|_| name.to_owned(), std::borrow::Cow::into_owned)
 }

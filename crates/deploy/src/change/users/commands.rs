@@ -12,7 +12,12 @@ pub(super) fn create(name: &str, new: &Account) -> Vec<ServerCommand> {
 }
 
 /// Replaces the rules of `old`. Its passwords are only reset if one has to go.
-pub(super) fn update(name: &str, old: &Account, new: &Account, access: &AccessDifference) -> Vec<ServerCommand> {
+pub(super) fn update(
+    name: &str,
+    old: &Account,
+    new: &Account,
+    access: &AccessDifference,
+) -> Vec<ServerCommand> {
     let resets_passwords = !access.removed_passwords.is_empty() || access.nopass.is_some();
     // The state of a new user, as after `reset`, in the words that the running version has.
     let channels = if new.dialect.channels_open { "allchannels" } else { "resetchannels" };

@@ -4,10 +4,13 @@ mod commands;
 mod wording;
 
 use cachewright_diagnostic::pluralize;
+use cachewright_live::{Identity, RequestError};
 use cachewright_model::spec::UserPassword;
 use cachewright_model::users::{
-    AccessDifference, Account, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
+    AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
 };
+use cachewright_model::{AnyNode, SecretSource};
+use cachewright_servers::text::acl::Sensitive;
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
@@ -22,6 +25,27 @@ const LOCKOUT: &str = "clients that use it may lose their login or permissions";
 const PASSWORD_LOCKOUT: &str =
     "clients with other passwords can then no longer log in. Make sure that none of these uses one";
 const REMOVAL: &str = "deleting it disconnects its clients";
+
+/// The users that a running server lists, and those that it should have.
+pub(super) fn listed_and_declared(
+    node: &AnyNode<'_>,
+    identity: &Identity,
+    listed: &Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
+    secrets: &dyn SecretSource,
+) -> [Users; 2] {
+    let dialect = AclDialect::for_node(node, identity.engine, identity.version);
+    let listed = match listed {
+        Ok(lines) => Users::from_acl_list(&lines.0, dialect),
+        Err(error) => Users::unknown(format!("ACL LIST: {error}")),
+    };
+    [listed, Users::from_spec(node, dialect, secrets)]
+}
+
+/// The users that a node has on its declared version.
+pub(crate) fn declared(node: &AnyNode<'_>, secrets: &dyn SecretSource) -> Users {
+    let target = node.target();
+    Users::from_spec(node, AclDialect::for_node(node, target.engine, target.versions.last), secrets)
+}
 
 /// What it takes to get from the `old` users to the `new` ones. With `requirepass_differs`, the password of the default
 /// user is reported already.
@@ -43,7 +67,8 @@ pub(crate) fn changes(old: &Users, new: &Users, requirepass_differs: bool) -> Ve
             }
             UserDifference::UnknownPassword { .. } if skips_passwords => {}
             UserDifference::UnknownPassword { new, password, .. } => {
-                changes.push(Change::unreadable(subject, unknown_password_reason(password)).with_span(new.span));
+                changes
+                    .push(Change::unreadable(subject, unknown_password_reason(password)).with_span(new.span));
             }
             UserDifference::Unknown { reason, .. } => changes.push(Change::unreadable(subject, reason)),
         }
@@ -54,15 +79,25 @@ pub(crate) fn changes(old: &Users, new: &Users, requirepass_differs: bool) -> Ve
 fn added(name: &str, new: &Account) -> Change {
     let commands = commands::create(name, new);
     let action = if new.is_open() { exposure(commands) } else { Action::Commands(commands) };
-    Change::new(Subject::User(name.to_owned()), ChangeClass::Changed, display_rules(new), ComparedValue::Absent)
-        .action(action)
-        .with_span(new.span)
+    Change::new(
+        Subject::User(name.to_owned()),
+        ChangeClass::Changed,
+        display_rules(new),
+        ComparedValue::Absent,
+    )
+    .action(action)
+    .with_span(new.span)
 }
 
 fn removed(name: &str, old: &Account) -> Change {
     let commands = vec![ServerCommand::new(["ACL", "DELUSER", name])];
-    Change::new(Subject::User(name.to_owned()), ChangeClass::NotInSpec, ComparedValue::Absent, display_rules(old))
-        .action(lockout(name, REMOVAL, commands))
+    Change::new(
+        Subject::User(name.to_owned()),
+        ChangeClass::NotInSpec,
+        ComparedValue::Absent,
+        display_rules(old),
+    )
+    .action(lockout(name, REMOVAL, commands))
 }
 
 fn exposure(commands: Vec<ServerCommand>) -> Action {
@@ -130,8 +165,9 @@ impl ChangedUser<'_> {
             passwords = self.added_passwords(&shown);
             shown.added_passwords.clear();
         }
-        let allows_anonymous_access =
-            self.name == DEFAULT_USER && allows_anonymous_access(self.old) && !allows_anonymous_access(self.new);
+        let allows_anonymous_access = self.name == DEFAULT_USER
+            && allows_anonymous_access(self.old)
+            && !allows_anonymous_access(self.new);
         if allows_anonymous_access {
             notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
         }
@@ -179,8 +215,11 @@ impl ChangedUser<'_> {
         let live = ComparedValue::Text(pluralize(removed.len(), "other password"));
         let access = AccessDifference { removed_passwords: removed.clone(), ..AccessDifference::default() };
         let change = self.change(ComparedValue::Absent, live, access).action(action);
-        let note =
-            format!("{} {} not in the spec", pluralize(removed.len(), "accepted password"), verb(removed.len()));
+        let note = format!(
+            "{} {} not in the spec",
+            pluralize(removed.len(), "accepted password"),
+            verb(removed.len())
+        );
         Some(Change { class: ChangeClass::NotInSpec, ..self.note_if_running(change, note) })
     }
 

@@ -66,7 +66,9 @@ pub(super) fn prevention(lost: &[AclRule]) -> Option<String> {
 
 /// Takes each flag with its text for true and for false.
 fn flags(flags: [(Option<bool>, &str, &str); 3]) -> Vec<String> {
-    let texts = flags.into_iter().filter_map(|(flag, if_true, if_false)| Some(if flag? { if_true } else { if_false }));
+    let texts = flags
+        .into_iter()
+        .filter_map(|(flag, if_true, if_false)| Some(if flag? { if_true } else { if_false }));
     texts.map(str::to_owned).collect()
 }
 
@@ -83,9 +85,11 @@ fn commands(rules: &[AclRule]) -> Option<String> {
     match names.len() {
         0 => None,
         1..=MAX_LISTED_COMMANDS => Some(names.join(", ")),
-        count => {
-            Some(format!("{} and {} more", names[..MAX_LISTED_COMMANDS].join(", "), count - MAX_LISTED_COMMANDS))
-        }
+        count => Some(format!(
+            "{} and {} more",
+            names[..MAX_LISTED_COMMANDS].join(", "),
+            count - MAX_LISTED_COMMANDS
+        )),
     }
 }
 
@@ -108,7 +112,8 @@ fn scope(rules: &[AclRule], except: &[AclRule]) -> Option<String> {
 
 /// Their number, and their references if a spec has them.
 fn passwords(passwords: &[Password]) -> Option<String> {
-    let references = passwords.iter().filter_map(|password| Some(password.reference.as_ref()?.secret.to_string()));
+    let references =
+        passwords.iter().filter_map(|password| Some(password.reference.as_ref()?.secret.to_string()));
     let references: Vec<String> = references.collect();
     let count = pluralize(passwords.len(), "password");
     match (passwords.is_empty(), references.is_empty()) {

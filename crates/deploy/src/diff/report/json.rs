@@ -5,6 +5,7 @@ use cachewright_diagnostic::{Level, Sources};
 use serde::Serialize;
 
 use super::{DiffReport, UpgradeMessage, risk, upgrade_messages};
+use crate::change::users::describe_edit;
 use crate::change::{Action, Change, ComparedValue, Subject};
 
 const FORMAT: &str = "cachewright.diff";
@@ -62,6 +63,7 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
         name: Some(message.rule.name),
         old: None,
         new: Some(upgrade.label()),
+        effect: None,
         cost: is_error.then_some("restart"),
         risk: is_error.then(|| upgrade.text()),
         note: (!is_error).then(|| upgrade.text()),
@@ -82,6 +84,7 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         name: change.subject.name(),
         old: text(&change.live),
         new: text(&change.wanted),
+        effect: change.access.as_deref().map(describe_edit),
         cost: match &change.action {
             _ if change.subject == Subject::Server => None,
             Some(_) if matches!(change.subject, Subject::Keyspace(_)) => Some("by-hand"),
@@ -133,6 +136,7 @@ struct ChangeJson<'a> {
     name: Option<&'a str>,
     old: Option<&'a str>,
     new: Option<&'a str>,
+    effect: Option<String>,
     cost: Option<&'static str>,
     risk: Option<String>,
     note: Option<String>,

@@ -17,6 +17,7 @@ use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
 use cachewright_model::{Model, sentinels_dir};
 
 use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
+use crate::change::users::describe_edit;
 use crate::change::{Action, Change, ComparedValue, Subject};
 use crate::diff::{Diff, DiffSummary, UpgradeDiagnostics};
 use crate::plan::Step;
@@ -166,6 +167,9 @@ fn risk(change: &Change) -> Option<&str> {
 
 /// Describes the old and new value. Long values are reduced to the part that differs.
 fn describe_value_change(change: &Change) -> String {
+    if let Some(access) = &change.access {
+        return describe_edit(access);
+    }
     let (old, new) = (&change.live, &change.wanted);
     match (&change.subject, old, new) {
         (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
@@ -173,13 +177,12 @@ fn describe_value_change(change: &Change) -> String {
         (Subject::Server, ..) => format!("renamed from {old}"),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         (Subject::Data | Subject::Replacement, ..)
-        | (Subject::File(_) | Subject::User(_), ComparedValue::Unknown, _)
+        | (Subject::File(_), ComparedValue::Unknown, _)
         | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
         (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
         (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
         (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
         (_, ComparedValue::Secret, ComparedValue::Secret) => "new secret".to_owned(),
-        (Subject::User(_), ComparedValue::Text(old), ComparedValue::Text(new)) => acl_rule_changes(old, new),
         (_, ComparedValue::Text(old), ComparedValue::Text(new))
             if old.len() + new.len() > MAX_FULL_VALUES_LEN =>
         {
@@ -203,25 +206,6 @@ fn elide_common_words(old: &str, new: &str) -> String {
         format!("{before}{}{after}", words[..words.len() - end].join(" "))
     };
     format!("{} → {}", part(old), part(new))
-}
-
-fn acl_rule_changes(old: &str, new: &str) -> String {
-    let differing = |words: &str, others: &str| -> Vec<String> {
-        let others: Vec<&str> = others.split(' ').collect();
-        words.split(' ').filter(|word| !others.contains(word)).map(str::to_owned).collect()
-    };
-    let (removed, added) = (differing(old, new), differing(new, old));
-    match (removed.concat().as_str(), added.concat().as_str()) {
-        ("on", "off") => return "disabled".to_owned(),
-        // The versions have different defaults for channel permissions.
-        ("allchannels" | "&*", "") => return "loses all channels".to_owned(),
-        ("resetchannels", "") => return "gets all channels".to_owned(),
-        _ => {}
-    }
-    let part =
-        |word: &str, rules: Vec<String>| (!rules.is_empty()).then(|| format!("{word} {}", rules.join(" ")));
-    let parts: Vec<String> = part("without", removed).into_iter().chain(part("with", added)).collect();
-    if parts.is_empty() { "rules in another order".to_owned() } else { parts.join(", ") }
 }
 
 /// How much there is to do, in one line.

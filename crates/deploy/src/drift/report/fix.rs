@@ -4,7 +4,7 @@ use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::help;
 use cachewright_live::{ConnectionDetails, LoginSource, PasswordSource, renamed_commands};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::users::evaluate_rules;
+use cachewright_model::users::{DEFAULT_USER, evaluate_rules};
 use cachewright_model::{NodeKind, SettingValue, User};
 use cachewright_render::client_binary;
 use cachewright_servers::catalog::Target;
@@ -12,9 +12,6 @@ use cachewright_servers::text::shell::quote;
 
 use super::DriftReport;
 use crate::change::{Action, Change, ComparedValue, NodeReport, PasswordArgument, ServerCommand, Subject};
-
-/// The user of a connection that has not logged in.
-const DEFAULT_USER: &str = "default";
 
 /// How to fix a difference.
 pub(super) struct DriftFix {

@@ -67,6 +67,7 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         span: None,
         note: None,
         allows_anonymous_access: false,
+        access: None,
     }
 }
 
@@ -105,7 +106,7 @@ impl Fixture {
             subject: Subject::User("app".to_owned()),
             action: Some(Action::Risky {
                 kind: None,
-                risk: "clients that use it may lose their login or rights".to_owned(),
+                risk: "clients that use it may lose their login or permissions".to_owned(),
                 user: Some("app".to_owned()),
                 commands: vec![command(&format!("ACL SETUSER app resetkeys -@all {rules}"))],
             }),

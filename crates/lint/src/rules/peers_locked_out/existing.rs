@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::peers::{Link, LinkKind, Peer, PeerCredentials, Peers};
+use cachewright_model::users::DEFAULT_USER;
 
 use super::RULE;
 use crate::access::{
-    Authentication, DEFAULT_USER, authentication, has_invalid_auth_settings, is_passwordless,
-    refuses_other_hosts,
+    Authentication, authentication, has_invalid_auth_settings, is_passwordless, refuses_other_hosts,
 };
 
 pub(super) fn check(peers: &Peers, diagnostics: &mut Diagnostics) {
