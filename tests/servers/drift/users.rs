@@ -27,7 +27,6 @@ fn spec(server: &Server, port: u16) -> String {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn every_changed_user_is_reported_alone() {
     let mut tried = 0;
     for server in Servers::redis_and_valkey() {

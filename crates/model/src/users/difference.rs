@@ -104,7 +104,7 @@ pub fn compare_users<'u>(old: &'u Users, new: &'u Users) -> Vec<UserDifference<'
                 differences.push(UserDifference::Unknown { name: Some(name), reason });
             }
             (Some(Ok(old)), Some(Ok(new))) => {
-                differences.extend(compare_accounts(name, old, new, &is_blocked))
+                differences.extend(compare_accounts(name, old, new, &is_blocked));
             }
             (None, Some(Ok(account))) if old.incomplete.is_none() => {
                 differences.push(UserDifference::Added { name, new: account });
