@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Enabled, Rule, RuleGroup};
-use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::files::{repo_path, tree};
 
 use crate::support::cli::run_in;
 
@@ -32,4 +32,60 @@ fn names_of_rules_and_groups_are_unique() {
 #[test]
 fn opinions_are_opt_in() {
     assert!(Rule::all().all(|rule| rule.group != RuleGroup::Opinion || rule.enabled == Enabled::OptIn));
+}
+
+/// The code of the binary and of all crates, without tests and comments, by path.
+fn production_code() -> Vec<(String, String)> {
+    let crates =
+        std::fs::read_dir(repo_path("crates")).unwrap().map(|entry| entry.unwrap().path().join("src"));
+    let mut files = Vec::new();
+    for dir in crates.chain([repo_path("src")]) {
+        for (path, bytes) in tree(&dir) {
+            let path = dir.join(path).strip_prefix(repo_path("")).unwrap().display().to_string();
+            if path.ends_with("tests.rs") || path.starts_with("crates/test-") {
+                continue;
+            }
+            let text = String::from_utf8_lossy(&bytes);
+            let lines = text.lines().take_while(|line| *line != "mod tests {");
+            let code: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
+            files.push((path, code.join("\n")));
+        }
+    }
+    files
+}
+
+/// Where a rule applies follows from its `needs`, and how commands treat it from its group and tag. The rules in
+/// `builtin` have no file of their own: any stage may report them.
+#[test]
+fn only_its_own_file_names_a_rule() {
+    // Its help shows `explain` with the name of a rule.
+    const EXAMPLES: &str = "src/cli/help.rs";
+    let (files, mut own_files, mut others) = (production_code(), 0, Vec::new());
+    for rule in Rule::all() {
+        let (module, quoted) = (rule.name.replace('-', "_"), format!("\"{}\"", rule.name));
+        let own_path = format!("/src/rules/{module}");
+        if !files.iter().any(|(path, code)| path.contains(&own_path) && code.contains(&quoted)) {
+            continue;
+        }
+        own_files += 1;
+        let constant = format!("{module}::RULE");
+        for (path, code) in files.iter().filter(|(path, _)| !path.contains(&own_path) && path != EXAMPLES) {
+            if code.contains(&quoted) || code.contains(&constant) {
+                others.push(format!("{path} names {}", rule.name));
+            }
+        }
+    }
+    assert!(own_files > 100, "only {own_files} rules were found");
+    assert_eq!(others, [""; 0]);
+}
+
+#[test]
+fn no_rule_asks_whether_there_is_a_spec() {
+    let mut files = production_code();
+    files.retain(|(path, _)| path.starts_with("crates/lint/src/rules/"));
+    assert!(!files.is_empty());
+    files.retain(|(_, code)| {
+        ["Fact::Spec", "Syntax::Spec", "Audience"].iter().any(|word| code.contains(word))
+    });
+    assert_eq!(files.iter().map(|(path, _)| path.as_str()).collect::<Vec<_>>(), [""; 0]);
 }

@@ -13,7 +13,7 @@ declare_rule! {
 }
 declare_rule! {
     CONTRADICTORY_SETTINGS,
-    "contradictory-settings", group: Settings, level: Error, enabled: Always, needs: Settings
+    "contradictory-settings", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     CYCLIC_EXTENDS,
@@ -25,7 +25,7 @@ declare_rule! {
 }
 declare_rule! {
     DOES_NOT_SURVIVE,
-    "does-not-survive", group: Topology, level: Error, enabled: Always, needs: Topology
+    "does-not-survive", group: Topology, level: Error, enabled: Always, needs: Intent & Hosts
 }
 declare_rule! {
     DUPLICATE_NAME,
@@ -33,7 +33,7 @@ declare_rule! {
 }
 declare_rule! {
     IGNORED_DIRECTIVE,
-    "ignored-directive", group: Settings, level: Warning, enabled: ByDefault, needs: Settings
+    "ignored-directive", group: Settings, level: Warning, enabled: ByDefault, needs: Version
 }
 declare_rule! {
     INVALID_COMMAND,
@@ -41,11 +41,11 @@ declare_rule! {
 }
 declare_rule! {
     INVALID_ACL,
-    "invalid-acl", group: Acl, level: Error, enabled: Always, needs: Settings
+    "invalid-acl", group: Acl, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     INVALID_FIELD,
-    "invalid-field", group: Language, level: Error, enabled: Always, needs: Spec
+    "invalid-field", group: Language, level: Error, enabled: Always, needs: Spec | Resource
 }
 declare_rule! {
     INVALID_LINT,
@@ -57,11 +57,11 @@ declare_rule! {
 }
 declare_rule! {
     INVALID_VALUE,
-    "invalid-value", group: Settings, level: Error, enabled: Always, needs: Settings
+    "invalid-value", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     LITERAL_SECRET,
-    "literal-secret", group: Security, level: Error, enabled: Always, needs: Spec
+    "literal-secret", group: Security, level: Error, enabled: Always, needs: Spec | Resource
 }
 declare_rule! {
     MISPLACED_KEY,
@@ -85,15 +85,15 @@ declare_rule! {
 }
 declare_rule! {
     PARTLY_CHECKED,
-    "partly-checked", group: Language, level: Warning, enabled: ByDefault, needs: Settings
+    "partly-checked", group: Language, level: Warning, enabled: ByDefault, needs: Lines | Settings
 }
 declare_rule! {
     PORT_CLASH,
-    "port-clash", group: Topology, level: Error, enabled: Always, needs: Topology
+    "port-clash", group: Topology, level: Error, enabled: Always, needs: Roles
 }
 declare_rule! {
     REINTERPRETED_VALUE,
-    "reinterpreted-value", group: Settings, level: Warning, enabled: ByDefault, needs: Settings
+    "reinterpreted-value", group: Settings, level: Warning, enabled: ByDefault, needs: Lines | Settings
 }
 declare_rule! {
     RENAMED_DIRECTIVE,
@@ -101,15 +101,15 @@ declare_rule! {
 }
 declare_rule! {
     REPLICA_PLACEMENT,
-    "replica-placement", group: Topology, level: Error, enabled: Always, needs: Topology
+    "replica-placement", group: Topology, level: Error, enabled: Always, needs: Roles
 }
 declare_rule! {
     SYNTAX,
-    "syntax", group: Language, level: Error, enabled: Always, needs: Spec
+    "syntax", group: Language, level: Error, enabled: Always, needs: Lines | Spec
 }
 declare_rule! {
     UNAVAILABLE_DIRECTIVE,
-    "unavailable-directive", group: Settings, level: Error, enabled: Always, needs: Settings
+    "unavailable-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Version
 }
 declare_rule! {
     UNDEFINED_DEPLOYMENT,
@@ -121,7 +121,7 @@ declare_rule! {
 }
 declare_rule! {
     UNDEFINED_KEYSPACE,
-    "undefined-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec
+    "undefined-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces
 }
 declare_rule! {
     UNDEFINED_NODE,
@@ -141,11 +141,11 @@ declare_rule! {
 }
 declare_rule! {
     UNEXPANDED_PLACEHOLDER,
-    "unexpanded-placeholder", group: Settings, level: Error, enabled: ByDefault, needs: Settings
+    "unexpanded-placeholder", group: Settings, level: Error, enabled: ByDefault, needs: Lines | Settings
 }
 declare_rule! {
     UNKNOWN_DIRECTIVE,
-    "unknown-directive", group: Settings, level: Error, enabled: Always, needs: Settings
+    "unknown-directive", group: Settings, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     UNKNOWN_KEY,
@@ -153,7 +153,7 @@ declare_rule! {
 }
 declare_rule! {
     UNREADABLE_LAYER,
-    "unreadable-layer", group: Language, level: Error, enabled: Always, needs: Settings
+    "unreadable-layer", group: Language, level: Error, enabled: Always, needs: Lines | Settings
 }
 declare_rule! {
     UNREADABLE_TEMPLATE,
@@ -205,7 +205,7 @@ declare_rule! {
 }
 declare_rule! {
     UNVERIFIED_ON_PLATFORM,
-    "unverified-on-platform", group: Settings, level: Warning, enabled: ByDefault, needs: Settings
+    "unverified-on-platform", group: Settings, level: Warning, enabled: ByDefault, needs: Version
 }
 declare_rule! {
     UNVERIFIED_VERSION,

@@ -8,17 +8,26 @@ use super::Span;
 pub struct Help {
     pub text: String,
     pub suggestion: Option<Suggestion>,
+    /// `None` if it fits every input.
+    pub audience: Option<Audience>,
+}
+
+/// The kind of input that a line of advice is worded for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Audience {
+    Spec,
+    Files,
 }
 
 impl Help {
     pub fn new(text: impl Into<String>, suggestion: Suggestion) -> Self {
-        Help { text: text.into(), suggestion: Some(suggestion) }
+        Help { text: text.into(), suggestion: Some(suggestion), audience: None }
     }
 }
 
 impl<T: Into<String>> From<T> for Help {
     fn from(text: T) -> Self {
-        Help { text: text.into(), suggestion: None }
+        Help { text: text.into(), suggestion: None, audience: None }
     }
 }
 

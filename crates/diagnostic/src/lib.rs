@@ -35,9 +35,8 @@
 //! # Rules
 //!
 //! [`declare_rule!`] registers a rule through the `inventory` crate, so there is no list to update. It does not compile
-//! without the rule's page in `docs/rules/`. [`Needs`] is what an input must provide for the rule to apply: a plain
-//! redis.conf provides `Settings`, a container or unit adds `Runtime`, and servers that refer to each other add
-//! `Topology`.
+//! without the rule's page in `docs/rules/`. A rule lists the [`Fact`]s that it needs, and runs on every input
+//! that shows them.
 //!
 //! # Source maps and secrets
 //!
@@ -51,6 +50,7 @@ pub mod builtin;
 mod duplicates;
 pub mod edits;
 pub mod escape;
+mod fact;
 mod fix;
 mod help;
 mod mapped;
@@ -63,14 +63,15 @@ mod taint;
 mod wording;
 
 pub use self::duplicates::merge_duplicates;
+pub use self::fact::{Fact, Facts};
 pub(crate) use self::fix::Fix;
 pub use self::fix::{Applicability, Edit};
-pub use self::help::{ArgLayout, Help, Literal, Notation, SettingsPlace, Suggestion, Syntax};
+pub use self::help::{ArgLayout, Audience, Help, Literal, Notation, SettingsPlace, Suggestion, Syntax};
 pub use self::mapped::{MappedText, Provenance};
 pub use self::owner::Owner;
 pub(crate) use self::redact::clamp_span;
 pub use self::redact::{MASK, Redaction};
-pub use self::rule::{Enabled, Needs, Rule, RuleGroup};
+pub use self::rule::{Enabled, Rule, RuleGroup, Tag};
 pub use self::source::{Source, SourceId, Sources, Span, Spanned};
 pub use self::taint::TaintedWords;
 pub use self::wording::{closest_match, io_error_message, pluralize, quoted_list};
@@ -205,6 +206,18 @@ impl Diagnostic {
     pub fn help(mut self, text: impl Into<Help>) -> Self {
         self.help.push(text.into());
         self
+    }
+
+    /// Adds help that names keys of a spec. `cachewright_lint::check` drops it for other inputs.
+    #[must_use]
+    pub fn help_for_spec(self, text: impl Into<Help>) -> Self {
+        self.help(Help { audience: Some(Audience::Spec), ..text.into() })
+    }
+
+    /// Adds help for a server's own files. `cachewright_lint::check` drops it for a spec.
+    #[must_use]
+    pub fn help_for_files(self, text: impl Into<Help>) -> Self {
+        self.help(Help { audience: Some(Audience::Files), ..text.into() })
     }
 
     /// Adds help that ends with a setting, which is printed in the syntax of the input.

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
-use super::Level;
+use super::{Fact, Facts, Level};
 
 /// A kind of problem that cachewright reports. Rules compare and sort by name.
 pub struct Rule {
@@ -16,7 +16,9 @@ pub struct Rule {
     /// The level of its diagnostics, unless `[lints]` sets another.
     pub level: Level,
     pub enabled: Enabled,
-    pub needs: Needs,
+    /// It applies wherever all facts of one of these sets are known.
+    pub needs: &'static [Facts],
+    pub tags: &'static [Tag],
     /// The text of `docs/rules/NAME.md`.
     pub page: &'static str,
 }
@@ -24,16 +26,22 @@ pub struct Rule {
 inventory::collect!(&'static Rule);
 
 /// Declares a `static` for a rule and adds it to [`Rule::all`]. Does not compile without the rule's page.
+///
+/// `needs` joins [`Fact`]s with `&`, and alternatives with `|`: `needs: Settings & SelfManaged | Runtime`.
 #[macro_export]
 macro_rules! declare_rule {
-    ($static:ident, $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident, needs: $needs:ident) => {
+    (
+        $static:ident, $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident,
+        needs: $($($fact:ident)&+)|+ $(, tag: $tag:ident)?
+    ) => {
         #[allow(unreachable_pub)]
         pub static $static: &$crate::Rule = &$crate::Rule {
             name: $name,
             group: $crate::RuleGroup::$group,
             level: $crate::Level::$level,
             enabled: $crate::Enabled::$enabled,
-            needs: $crate::Needs::$needs,
+            needs: &[$($crate::Facts::of(&[$($crate::Fact::$fact),+])),+],
+            tags: &[$($crate::Tag::$tag)?],
             page: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rules/", $name, ".md")),
         };
         inventory::submit!($static);
@@ -53,7 +61,27 @@ impl Rule {
 
     /// The rules that `check` can report. Their pages have example specs.
     pub fn offline() -> impl Iterator<Item = &'static Rule> + Clone {
-        Rule::all().filter(|rule| rule.needs != Needs::Measurements)
+        Rule::all().filter(|rule| rule.is_offline())
+    }
+
+    /// Whether it can be reported without running servers.
+    pub fn is_offline(&self) -> bool {
+        self.needs.iter().any(|facts| !facts.has(Fact::Measurements))
+    }
+
+    /// Whether it applies to an input that shows these facts.
+    pub fn applies(&self, known: Facts) -> bool {
+        self.needs.iter().any(|facts| known.includes(*facts))
+    }
+
+    /// Whether it has a tag, itself or through its group.
+    pub fn has_tag(&self, tag: Tag) -> bool {
+        use RuleGroup::{Acl, Durability, Memory, Operations, Security};
+        let is_implied = match tag {
+            Tag::Production => matches!(self.group, Durability | Memory | Operations),
+            Tag::Review => matches!(self.group, Security | Acl),
+        };
+        is_implied || self.tags.contains(&tag)
     }
 
     pub fn from_name(name: &str) -> Option<&'static Rule> {
@@ -109,19 +137,13 @@ pub enum Enabled {
     OptIn,
 }
 
-/// The information that an input must provide for a rule to apply to it.
+/// How commands treat the warnings of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Needs {
-    /// The settings and users of one server, as in a redis.conf.
-    Settings,
-    /// All nodes of a deployment and their roles.
-    Topology,
-    /// The server's environment: addresses, memory, CPUs, kernel settings, limits and the exact release.
-    Runtime,
-    /// What only a spec has, such as `purpose`, keyspaces, profiles and templates.
-    Spec,
-    /// The state of running servers: measured, or for `diff`, predicted from the old spec.
-    Measurements,
+pub enum Tag {
+    /// They only matter in production, so `check` leaves them out for files that are meant for development.
+    Production,
+    /// A person has to decide about them, so `import` never allows them.
+    Review,
 }
 
 /// Groups of rules, in the order of the documentation. A group's name in `[lints]` sets the level of all its lints.

@@ -23,24 +23,28 @@ pub(super) enum Authentication {
     Unknown,
 }
 
-/// Whether a setting that affects logins could not be read.
-pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
-    const NAMES: [&str; 13] = [
+/// Whether a setting that the users or their passwords come from could not be read.
+pub(super) fn has_invalid_users(deployment: &Deployment) -> bool {
+    deployment.has_invalid(&[
         "replication",
         "observer",
         "users",
         "config",
         "profiles",
         "requirepass",
-        "masterauth",
-        "primaryauth",
-        "auth-pass",
         "aclfile",
         "user",
-        "bind",
-        "protected-mode",
-    ];
-    NAMES.iter().any(|name| deployment.invalid_settings.contains(*name))
+    ])
+}
+
+/// Whether a setting that affects who gets in could not be read.
+pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
+    has_invalid_users(deployment) || deployment.has_invalid(&["bind", "protected-mode"])
+}
+
+/// Whether a password that replicas or sentinels log in with could not be read.
+pub(super) fn has_invalid_peer_password(deployment: &Deployment) -> bool {
+    deployment.has_invalid(&["masterauth", "primaryauth", "auth-pass"])
 }
 
 /// The default user, if users are declared or derived.
@@ -75,11 +79,6 @@ pub(super) fn has_unmanaged_users(deployment: &Deployment, node: &Node) -> bool 
         deployment.setting(node, name).is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
     };
     is_explicit("aclfile") || is_explicit("user")
-}
-
-/// How to give an ACL user a password, in the syntax of the input.
-pub(super) fn password_syntax(model: &Model) -> &'static str {
-    if model.has_spec { "passwords = { env = \"…\" }" } else { ">PASSWORD" }
 }
 
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.

@@ -12,7 +12,7 @@ use cachewright_platforms::render_all;
 use cachewright_render::{RenderError, RenderOptions, check_templates};
 use cachewright_servers::catalog::Release;
 
-use crate::{apply_lints, passwords, silence};
+use crate::{Gap, apply_lints, passwords, silence};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
@@ -45,6 +45,8 @@ pub struct CheckedServer {
     /// Whether it runs a fork such as `KeyDB`. Nothing is checked then, and `release` means nothing.
     pub is_fork: bool,
     pub unknowns: Vec<Unknown>,
+    /// What kept rules from running. That includes settings with errors, which are not among `unknowns`.
+    pub gaps: BTreeSet<Gap>,
 }
 
 impl Compiled {

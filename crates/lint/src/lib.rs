@@ -38,13 +38,13 @@
 //!
 //! | module | contains |
 //! |---|---|
-//! | [`rules`] | one file for each rule |
+//! | `rules` | one file for each rule |
 //! | `compile`, `lints`, [`silence`] | the steps from a spec to its findings, `[lints]`, and ignore comments |
 //! | [`fix`] | applies safe fixes in memory, and checks the result again |
 //! | [`conf`] | validates a whole redis.conf or sentinel.conf, in the order in which a server reads it |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
 //! | `passwords` | finds passwords in files that are not specs, so that excerpts can mask them |
-//! | `platform` | which rules apply on which platform |
+//! | `gaps` | what keeps a rule that applies from running |
 //! | `access`, `failover`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
 //!
 //! # Adding a rule
@@ -57,9 +57,9 @@
 //! fn check(model: &Model, diagnostics: &mut Diagnostics) { … }
 //! ```
 //!
-//! The macro registers the rule through the `inventory` crate, so there is no list. `needs` is what an input must
-//! provide for the rule to apply: a plain redis.conf provides `Settings`, a container or unit adds `Runtime`, and servers
-//! that refer to each other add `Topology`.
+//! The macro registers the rule through the `inventory` crate, so there is no list. `needs` lists the [`Fact`]s that the
+//! rule reads, and it runs on every input that shows them. No other file decides that, and the rule does not ask what kind
+//! of input it has: advice that names keys of a spec goes into `help_for_spec`, and its twin into `help_for_files`.
 //!
 //! - Read settings through [`EffectiveConfig`](cachewright_model::EffectiveConfig): the spec's value, else the version's
 //!   default. Settings that are invalid or unknown are in `invalid_settings`. Skip whatever depends on them.
@@ -75,61 +75,97 @@ pub mod conf;
 pub mod example;
 mod failover;
 pub mod fix;
+mod gaps;
 mod lints;
 mod memcached;
 mod nodes;
 mod passwords;
-mod platform;
-pub mod rules;
+
+mod rules;
 mod runtime;
 pub mod silence;
 #[cfg(test)]
 mod testing;
 mod threshold;
 
-use cachewright_diagnostic::{Diagnostics, Rule};
+use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Owner, Rule};
 use cachewright_model::Model;
 
 pub use self::compile::{
     CheckedServer, Compiled, compile, compile_layers, compile_modified, template_diagnostics,
 };
+pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, lint_level};
+pub use self::rules::check_running_release;
 
 /// A rule with the function that checks it.
 struct Check {
     rule: &'static Rule,
+    /// What this function needs, if the rule has several.
+    needs: Option<Facts>,
     run: fn(&Model, &mut Diagnostics),
+}
+
+impl Check {
+    fn applies(&self, known: Facts) -> bool {
+        self.needs.map_or_else(|| self.rule.applies(known), |needs| known.includes(needs))
+    }
 }
 
 inventory::collect!(Check);
 
 /// Declares the `RULE` of a file in `rules/`, and registers the file's `check` function. The first form is for a rule
-/// that an earlier stage also reports.
+/// that an earlier stage also reports. The second has a function for each set of facts from which the rule can tell.
 macro_rules! rule {
     ($declared:path) => {
         use $declared as RULE;
-        inventory::submit!($crate::Check { rule: RULE, run: check });
+        inventory::submit!($crate::Check { rule: RULE, needs: None, run: check });
+    };
+    (
+        $name:literal, group: $group:ident, level: $level:ident, enabled: $enabled:ident,
+        checks: [$($run:path => $($fact:ident)&+),+]
+    ) => {
+        cachewright_diagnostic::declare_rule!(
+            RULE, $name, group: $group, level: $level, enabled: $enabled, needs: $($($fact)&+)|+
+        );
+        $(inventory::submit!($crate::Check {
+            rule: RULE,
+            needs: Some(cachewright_diagnostic::Facts::of(&[$(cachewright_diagnostic::Fact::$fact),+])),
+            run: $run,
+        });)+
     };
     ($($declaration:tt)*) => {
         cachewright_diagnostic::declare_rule!(RULE, $($declaration)*);
-        inventory::submit!($crate::Check { rule: RULE, run: check });
+        inventory::submit!($crate::Check { rule: RULE, needs: None, run: check });
     };
 }
 use rule;
 
-/// Runs every rule. The diagnostics have their default levels, and are not sorted.
+/// Runs every rule whose facts the model has. The diagnostics have their default levels, and are not sorted.
 pub fn check(model: &Model) -> Diagnostics {
-    check_where(model, |_| true)
+    let known = model.knowledge.known;
+    let audience = if known.has(Fact::Spec) { Audience::Spec } else { Audience::Files };
+    let mut diagnostics = Diagnostics::default();
+    for check in inventory::iter::<Check>().filter(|check| check.applies(known)) {
+        let mut found = Diagnostics::default();
+        (check.run)(model, &mut found);
+        found.retain_mut(|diagnostic| {
+            diagnostic.help.retain(|help| help.audience.is_none_or(|only| only == audience));
+            check.applies(facts_about_owner(model, diagnostic))
+        });
+        diagnostics.append(found);
+    }
+    diagnostics
 }
 
-/// Like [`check`], with only some of the rules.
-pub fn check_where(model: &Model, applies: impl Fn(&Rule) -> bool) -> Diagnostics {
-    let mut diagnostics = Diagnostics::default();
-    for check in inventory::iter::<Check>().filter(|check| applies(check.rule)) {
-        (check.run)(model, &mut diagnostics);
-    }
-    diagnostics.retain_mut(|diagnostic| platform::applies(model, diagnostic));
-    diagnostics
+/// One model can have deployments on several platforms, and less is known on some of them.
+fn facts_about_owner(model: &Model, diagnostic: &Diagnostic) -> Facts {
+    let owner = match &diagnostic.owner {
+        Some(Owner::Sentinels(name)) => model.sentinel_set(name),
+        Some(Owner::Deployment(name)) => model.deployment(name),
+        None => None,
+    };
+    owner.map_or(model.knowledge, |deployment| model.knowledge.on(deployment.platform())).known
 }
 
 /// Whether [`check`] runs this rule, rather than only an earlier or later stage.

@@ -15,13 +15,8 @@ pub(super) struct MemcachedServer<'m> {
 }
 
 impl<'m> MemcachedServer<'m> {
-    /// Every server whose options are all valid and read as written. Rules would only guess about the others.
     pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
-        let is_valid = |deployment: &&Deployment| {
-            deployment.invalid_settings.is_empty() && deployment.misread_options.is_empty()
-        };
-        let deployments = model.memcached().filter(is_valid);
-        deployments.flat_map(|deployment| {
+        model.memcached().flat_map(|deployment| {
             deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
         })
     }
@@ -37,9 +32,21 @@ impl<'m> MemcachedServer<'m> {
         &self.deployment.name.value
     }
 
-    /// `None` if the option is not on the command line.
+    /// Whether one of these options has an error, is not read as written, or could not be read.
+    pub(super) fn is_unknown(&self, names: &[&str]) -> bool {
+        self.deployment.has_invalid(&["config", "profiles"])
+            || self.deployment.has_invalid(names)
+            || names.iter().any(|name| self.deployment.misread_options.contains(*name))
+    }
+
+    /// `None` if the option is not on the command line, or is unknown.
     pub(super) fn option(&self, name: &str) -> Option<&'m Setting> {
-        self.node.overrides.get(name)
+        if self.is_unknown(&[name]) { None } else { self.node.overrides.get(name) }
+    }
+
+    /// Whether the option is certainly not on the command line.
+    pub(super) fn lacks(&self, name: &str) -> bool {
+        !self.is_unknown(&[name]) && self.option(name).is_none()
     }
 
     /// A numeric option on the command line, with its span.
@@ -52,7 +59,8 @@ impl<'m> MemcachedServer<'m> {
     pub(super) fn effective_number(&self, name: &str) -> Option<i64> {
         match self.option(name) {
             Some(option) => option.first_arg()?.parse().ok(),
-            None => self.facts(name)?.default?.parse().ok(),
+            None if self.lacks(name) => self.facts(name)?.default?.parse().ok(),
+            None => None,
         }
     }
 
@@ -66,9 +74,10 @@ impl<'m> MemcachedServer<'m> {
         option.origin.span().unwrap_or(self.node.span)
     }
 
-    /// How widely it is reachable, based on its `listen` addresses; `None` if it only listens on a Unix socket.
+    /// How widely it is reachable, based on its `listen` addresses; `None` if they are unknown, or if it only listens
+    /// on a Unix socket.
     pub(super) fn reachability(&self, model: &Model) -> Option<Reachability> {
-        if self.option("unix-socket").is_some() {
+        if !self.listens_on_tcp() {
             return None;
         }
         let host_address = model.host(self.node.host).address.value.as_str();
@@ -82,25 +91,32 @@ impl<'m> MemcachedServer<'m> {
         self.addresses().map(reach).max()
     }
 
-    /// The `listen` option, if it has a wildcard address.
-    pub(super) fn wildcard_listen_option(&self) -> Option<&'m Setting> {
-        let listen = self.option("listen")?;
-        (self.option("unix-socket").is_none() && self.addresses().any(is_wildcard)).then_some(listen)
+    /// Whether it listens on all addresses, which it also does without `listen`.
+    pub(super) fn listens_everywhere(&self) -> bool {
+        self.listens_on_tcp() && self.addresses().any(is_wildcard)
+    }
+
+    fn listens_on_tcp(&self) -> bool {
+        self.lacks("unix-socket") && !self.is_unknown(&["listen"])
     }
 
     /// `None` if it listens on a Unix socket, or if its addresses have their own ports.
     pub(super) fn only_tcp_port(&self) -> Option<u16> {
-        let has_one = self.option("unix-socket").is_none()
+        let has_one = self.listens_on_tcp()
+            && !self.is_unknown(&["port"])
             && self.listen_entries().all(|entry| strip_port(entry) == entry);
         has_one.then_some(self.node.port)
     }
 
-    /// Whether clients need a login or a certificate.
-    pub(super) fn requires_authentication(&self) -> bool {
+    /// Whether clients need a login or a certificate. `None` if that is unknown.
+    pub(super) fn requires_authentication(&self) -> Option<bool> {
+        if self.is_unknown(&["enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode"]) {
+            return None;
+        }
         let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
         // With `ssl_verify_mode` 0, no client certificate is requested, and with 1 it is optional.
         let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
-        logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls())
+        Some(logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls()))
     }
 
     /// Whether other hosts can reach an address without TLS.
@@ -110,9 +126,11 @@ impl<'m> MemcachedServer<'m> {
     }
 
     /// The addresses that it listens on, without ports and brackets.
-    fn addresses(&self) -> impl Iterator<Item = &'m str> {
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &'m str> {
+        let default = if self.lacks("listen") { Some("*") } else { None };
         self.listen_entries()
             .map(|address| strip_port(address.strip_prefix(NO_TLS_PREFIX).unwrap_or(address)))
+            .chain(default)
     }
 
     /// The addresses that it listens on, as written.

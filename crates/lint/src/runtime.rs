@@ -141,7 +141,7 @@ impl<'m> HostedServer<'m> {
     /// `None` if it is unknown.
     pub(super) fn requires_login(&self) -> Option<bool> {
         match self.program {
-            Program::Memcached(memcached) => Some(memcached.requires_authentication()),
+            Program::Memcached(memcached) => memcached.requires_authentication(),
             Program::Redis(config) => {
                 if has_invalid_auth_settings(config.deployment) {
                     return None;

@@ -2,7 +2,7 @@
 //! default.
 
 use cachewright_diagnostic::{Span, Spanned};
-use cachewright_servers::catalog::{Directive, directive, sentinel};
+use cachewright_servers::catalog::{Directive, directive};
 use cachewright_servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 
 use crate::{Deployment, Node, Setting, SettingValue};
@@ -30,18 +30,6 @@ impl Deployment {
     pub fn lookup_directive(&self, name: &str) -> Option<(&'static Directive, &'static str)> {
         let directive = directive(self.target, name)?;
         Some((directive, directive.at(self.target.versions.last)?.name))
-    }
-
-    /// Whether a setting that looks unset may have been dropped by a syntax error or a misspelled name.
-    fn may_have_dropped_settings(&self) -> bool {
-        // These belong to the deployment's table, not to `config`.
-        const KEYS: [&str; 4] = ["survives", "replicas", "replication", "users"];
-        let misspelled = |name: &String| {
-            !KEYS.contains(&name.as_str())
-                && directive(self.target, name).is_none()
-                && sentinel::directive(self.target, name).is_none()
-        };
-        self.spec_partially_parsed || self.invalid_settings.iter().any(misspelled)
     }
 
     /// Whether a setting just repeats the default.
@@ -123,7 +111,7 @@ impl<'m> EffectiveConfig<'m> {
         match self.setting(canonical).map(|setting| &setting.value) {
             Some(SettingValue::Value(value)) => Some(value),
             Some(_) => None,
-            None if self.deployment.may_have_dropped_settings() => None,
+            None if self.deployment.spec_partially_parsed => None,
             None if self.deployment.managed.as_ref().is_some_and(|managed| !managed.controls(directive)) => {
                 None
             }

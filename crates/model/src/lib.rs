@@ -81,6 +81,7 @@ mod expected;
 mod explain;
 pub mod failover;
 mod keyspace;
+mod knowledge;
 mod library;
 mod lower;
 mod managed;
@@ -109,6 +110,7 @@ pub use self::expected::{
 };
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};
+pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
 pub use self::lower::{lower, lower_layers, node_type, service_version};
 pub use self::managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property};

@@ -43,6 +43,8 @@ pub struct Runtime {
     /// Set if everything outside `mounts` is read-only.
     pub read_only_root: Option<Span>,
     pub probes: Vec<Probe>,
+    /// What starts the server again after a crash, without anyone looking at it first.
+    pub auto_restart: Option<Span>,
     pub unit_type: Option<Spanned<UnitType>>,
     /// The server's working directory at start.
     pub working_dir: Option<PathBuf>,

@@ -22,8 +22,8 @@ use crate::spec::{
 /// A resolved spec. Lists are sorted by name.
 #[derive(Debug, Clone)]
 pub struct Model {
-    /// False if the model was built from a server's own configuration files.
-    pub has_spec: bool,
+    /// What its input shows.
+    pub knowledge: super::Knowledge,
     /// Set if the model is one existing server in a container or unit.
     pub runtime: Option<super::runtime::Runtime>,
     /// Set if the model is several existing servers.

@@ -3,6 +3,7 @@
 //! A law is a function from an [`Input`] to its violations. An input for which a law cannot hold is an [`Exception`].
 
 mod checked_renders;
+mod coverage;
 mod inputs;
 
 use self::inputs::Input;
@@ -28,7 +29,7 @@ fn assert_law(inputs: &[Input], exceptions: &[Exception], violations: impl Fn(&I
             Some(_) => {}
             None if found.is_empty() => {}
             None => {
-                failures.push(format!("{}:\n  {}{}", input.name, found.join("\n  "), input.generated_text()))
+                failures.push(format!("{}:\n  {}{}", input.name, found.join("\n  "), input.generated_text()));
             }
         }
     }

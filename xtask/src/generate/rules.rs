@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
-use cachewright_diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
+use cachewright_diagnostic::{Enabled, Level, Rule, RuleGroup};
 use cachewright_explain::rules::{example_output, level_label};
 use cachewright_lint::example::Example;
 
@@ -49,7 +49,7 @@ fn page(rule: &Rule) -> Result<String> {
     }
     let header = format!("{title}\n\n{summary}\n\n*{}; group {}.*", describe_level(rule), rule.group.name());
     // `check` does not run these rules, so they have no example spec.
-    if rule.needs == Needs::Measurements {
+    if !rule.is_offline() {
         return Ok(format!("{header}\n\n{body}"));
     }
     let (before, rest) =
@@ -60,7 +60,7 @@ fn page(rule: &Rule) -> Result<String> {
 
 fn describe_level(rule: &Rule) -> String {
     match (rule.enabled, rule.level) {
-        (Enabled::Always, Level::Error) if rule.needs != Needs::Measurements => "Always an error".into(),
+        (Enabled::Always, Level::Error) if rule.is_offline() => "Always an error".into(),
         (Enabled::Always, level) => format!("Level {}, which `[lints]` cannot change", level.name()),
         (Enabled::ByDefault, Level::Error) => "An error, unless `[lints]` says otherwise".into(),
         (Enabled::ByDefault, Level::Warning) => "A warning, unless `[lints]` says otherwise".into(),

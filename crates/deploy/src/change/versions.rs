@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::builtin::NOT_CHECKED;
 use cachewright_diagnostic::{Diagnostic, Level, Rule, pluralize};
-use cachewright_lint::lint_level;
-use cachewright_lint::rules::exposed_version;
+use cachewright_lint::check_running_release;
 use cachewright_live::{NodeState, ServerState};
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Model};
-use cachewright_servers::catalog::vulnerability::known_vulnerabilities;
+
 use cachewright_servers::catalog::{Engine, Target, Version, directive, supported_minors};
 
 /// A warning for each version with serious known vulnerabilities, and for each with settings that the catalog lacks.
@@ -31,15 +30,14 @@ pub(crate) fn version_warnings(
             by_version.entry((identity.engine, identity.version)).or_default().push(entry);
         }
     }
-    let is_silenced =
-        |node: &AnyNode<'_>| lint_level(model, today, exposed_version::RULE, node.owner()).is_none();
+
     let mut warnings = Vec::new();
     for ((engine, version), states) in by_version {
-        let unsilenced: Vec<_> = states.iter().copied().filter(|(node, _)| !is_silenced(node)).collect();
-        warnings.extend(
-            vulnerability_warning(engine, version, &unsilenced)
-                .map(|title| warning(exposed_version::RULE, &unsilenced[0].0, title)),
-        );
+        let nodes: Vec<AnyNode<'_>> = states.iter().map(|(node, _)| *node).collect();
+        let uses = |index: usize, name: &str| {
+            server(states[index]).is_some_and(|(_, state)| is_setting_enabled(state, name))
+        };
+        warnings.extend(check_running_release(model, today, (engine, version), &nodes, uses));
         warnings.extend(
             unknown_settings_warning(engine, version, &states)
                 .map(|title| warning(NOT_CHECKED, &states[0].0, title)),
@@ -50,30 +48,6 @@ pub(crate) fn version_warnings(
 
 fn warning(rule: &'static Rule, node: &AnyNode<'_>, title: String) -> Diagnostic {
     Diagnostic { level: Level::Warning, ..Diagnostic::new(rule, node.group_name().span, title) }
-}
-
-fn vulnerability_warning(
-    engine: Engine,
-    version: Version,
-    states: &[&(AnyNode<'_>, NodeState)],
-) -> Option<String> {
-    if states.is_empty() {
-        return None;
-    }
-    let uses = |name: &str| {
-        states.iter().copied().filter_map(server).any(|(_, unsilenced)| is_setting_enabled(unsilenced, name))
-    };
-    let exposure = known_vulnerabilities(engine, version, uses)?;
-    let ids: Vec<&str> =
-        exposure.vulnerabilities.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
-    Some(format!(
-        "{} {version} on {} has serious known vulnerabilities ({}): {}; {}",
-        engine.title(),
-        pluralize(states.len(), "node"),
-        ids.join(", "),
-        exposure.upgrade_advice(engine, version),
-        exposure.backport_note()
-    ))
 }
 
 fn unknown_settings_warning(

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, Model, Node, Origin};
 
 use crate::rule;
 
-rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

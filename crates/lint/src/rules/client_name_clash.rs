@@ -7,7 +7,7 @@ use cachewright_model::{Model, identifier};
 
 use crate::rule;
 
-rule!("client-name-clash", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
+rule!("client-name-clash", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut objects = Vec::new();

@@ -10,7 +10,7 @@ use crate::access::{Reachability, has_invalid_auth_settings, node_reachability, 
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings & ProtectedMode);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.as_ref().is_some_and(Runtime::is_container) {
@@ -28,8 +28,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let refuses = |node: &&Node| {
         let listens = node_reachability(model, &deployment.shared_settings, node)
             .is_some_and(|reach| reach > Reachability::Host);
-        // Without `bind`, the operator expects the server to be local.
-        listens && deployment.setting(node, "bind").is_some() && refuses_other_hosts(deployment, node)
+        // Without `bind`, the operator expects the server to be local, unless it is in a container.
+        let is_meant_for_others =
+            deployment.setting(node, "bind").is_some() || deployment.platform().has_containers();
+        listens && is_meant_for_others && refuses_other_hosts(deployment, node)
     };
     let node = deployment.nodes.iter().find(refuses)?;
     let name = &deployment.name;
@@ -38,7 +40,6 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         name.value
     );
     let help = match deployment.topology {
-        _ if !model.has_spec => "set `requirepass`, and give the password to the clients",
         Topology::Standalone => "declare `users`, or set `requirepass = { env = \"…\" }` under `config`",
         _ => {
             "declare `users` and `replication`, or one password for all: `replication = { password = { env = \"…\" } }`"
@@ -52,15 +53,14 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         }
     });
     let span = explicit_span.unwrap_or(name.span);
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = Diagnostic::new(RULE, span, title)
         .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
-        .help(help);
-    // Only suggest this for a spec. A plain redis.conf does not show who can reach the host, so turning off protected
-    // mode could open the server to anyone.
-    if model.has_spec {
-        diagnostic = diagnostic
-            .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it");
-    }
+        .help_for_files("set `requirepass`, and give the password to the clients")
+        .help_for_spec(help)
+        // A plain redis.conf does not show who can reach the host, so this could open its server to anyone.
+        .help_for_spec(
+            "or write `protected-mode = false` under `config`, if only trusted hosts can reach it",
+        );
     Some(
         diagnostic
             .note("clients on other hosts get \"DENIED …\", clients on the same host get in")

@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("colliding-keys", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("colliding-keys", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (index, later) in model.keyspaces.iter().enumerate() {

@@ -8,7 +8,7 @@ use cachewright_model::{Deployment, Model, Topology};
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
 
-rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Intent & Shards);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -5,7 +5,7 @@ use cachewright_model::{Keyspace, Model};
 
 use crate::rule;
 
-rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in

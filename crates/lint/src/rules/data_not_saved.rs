@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, durable_purpose, replica_sets};
 use crate::rule;
 
-rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Spec);
+rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(

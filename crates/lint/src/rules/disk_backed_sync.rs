@@ -7,7 +7,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Intent & Hosts);
 
 const SETTING: &str = "repl-diskless-sync";
 

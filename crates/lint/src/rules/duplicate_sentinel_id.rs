@@ -6,7 +6,7 @@ use cachewright_model::peers::{Link, LinkKind};
 
 use crate::rule;
 
-rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Links);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for Link { client, server, kind, .. } in model.peers.links() {

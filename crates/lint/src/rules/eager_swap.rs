@@ -7,7 +7,7 @@ use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::rule;
 
-rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 const SYSCTL: &str = "vm.swappiness";
 /// The kernel's default.
@@ -28,8 +28,7 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
     };
     let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
     let mut names = deployment_names(servers);
-    let unlocked =
-        MemcachedServer::on_machine(model, host).filter(|server| server.option("lock-memory").is_none());
+    let unlocked = MemcachedServer::on_machine(model, host).filter(|server| server.lacks("lock-memory"));
     names.extend(unlocked.map(|server| server.deployment_name()));
     names.sort_unstable();
     names.dedup();

@@ -6,7 +6,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
-rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
 const SETTING: &str = "repl-diskless-load";
 

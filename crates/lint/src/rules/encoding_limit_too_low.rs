@@ -7,7 +7,7 @@ use cachewright_servers::value::format_bytes;
 
 use crate::rule;
 
-rule!("encoding-limit-too-low", group: Keyspaces, level: Info, enabled: ByDefault, needs: Spec);
+rule!("encoding-limit-too-low", group: Keyspaces, level: Info, enabled: ByDefault, needs: Keyspaces);
 
 /// Smaller savings are not worth a setting.
 const MIN_SAVED_BYTES: f64 = 16.0 * 1024.0 * 1024.0;

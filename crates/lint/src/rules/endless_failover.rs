@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, Model, Monitor};
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
 
-rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);
 
 /// Sentinel asks for `INFO` once a second during a failover (sentinelSendPeriodicCommands).
 const MIN_TIMEOUT_MS: i64 = 1000;

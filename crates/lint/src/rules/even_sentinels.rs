@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::rule;
 
-rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, _, set) in monitored_deployments(model) {

@@ -3,13 +3,13 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model, User};
 
-use crate::access::has_invalid_auth_settings;
+use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let is_enabled = |user: &&User| user.derived_from.is_none() && deployment.permissions(user).enabled;
         let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
         let Some(first) = users.first() else { continue };

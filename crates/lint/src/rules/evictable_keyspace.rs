@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in model.keyspaces_with_deployments() {

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, Model, Node};
 
 use crate::rule;
 
-rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
+rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -7,7 +7,7 @@ use cachewright_model::spec::Purpose;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {

@@ -6,7 +6,7 @@ use cachewright_servers::catalog::Version;
 
 use crate::rule;
 
-rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let applications = model.applications().into_values().flatten();

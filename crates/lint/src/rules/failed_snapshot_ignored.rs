@@ -6,7 +6,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
-rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
 const SETTING: &str = "stop-writes-on-bgsave-error";
 

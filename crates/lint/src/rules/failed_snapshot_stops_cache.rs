@@ -7,7 +7,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
 const SETTING: &str = "stop-writes-on-bgsave-error";
 

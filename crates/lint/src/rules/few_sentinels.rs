@@ -9,7 +9,7 @@ use crate::failover::{
 };
 use crate::rule;
 
-rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
@@ -37,13 +37,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         };
         let diagnostic =
             Diagnostic::new(RULE, sentinel_hosts_span(sentinel_set), title).note(note).owned_by(name);
-        diagnostics.push(if model.has_spec {
+        diagnostics.push(
             diagnostic
-                .help("add hosts here: with three sentinels on three hosts, any one may fail")
-                .help("or write `survives = \"nothing\"` in the deployment if this is intended")
-        } else {
-            diagnostic.help("run three sentinels, so that any one may fail")
-        });
+                .help_for_spec("add hosts here: with three sentinels on three hosts, any one may fail")
+                .help_for_spec("or write `survives = \"nothing\"` in the deployment if this is intended")
+                .help_for_files("run three sentinels, so that any one may fail"),
+        );
     }
 }
 

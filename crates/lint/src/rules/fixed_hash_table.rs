@@ -16,6 +16,9 @@ const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some(option) = server.option("no_hashexpand") else { continue };
+        if server.is_unknown(&["hashpower"]) {
+            continue;
+        }
         let power =
             server.effective_number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
         let Some(limit) =

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, Model, Node};
 
 use crate::rule;
 
-rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
 
 const PING_PERIOD: &str = "repl-ping-replica-period";
 const TIMEOUT: &str = "repl-timeout";

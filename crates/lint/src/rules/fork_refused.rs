@@ -6,7 +6,7 @@ use cachewright_model::{HostId, Model};
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::rule;
 
-rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 const SYSCTL: &str = "vm.overcommit_memory";
 

@@ -6,7 +6,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
-rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -6,7 +6,7 @@ use cachewright_model::{Model, Monitor};
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
 
-rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);
 
 /// Sentinel pings servers once a second (`SENTINEL_PING_PERIOD`).
 const MIN_DOWN_AFTER_MS: i128 = 1000;

@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::rule;
 
-rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, sentinel_set) in monitored_deployments(model) {

@@ -7,7 +7,7 @@ use cachewright_model::{HostId, Model};
 use crate::nodes::{ServersByMachine, deployment_names};
 use crate::rule;
 
-rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 /// Since 6.2, this setting makes a server disable transparent huge pages for its own process.
 const SETTING: &str = "disable-thp";

@@ -3,18 +3,18 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model, Node, Origin, Setting};
 
-use crate::access::{default_user, has_invalid_auth_settings, is_non_empty};
+use crate::access::{default_user, has_invalid_users, is_non_empty};
 use crate::rule;
 
-rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings & DefaultUserRules);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
+        diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(deployment, node)));
     }
 }
 
-fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
+fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let password = deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting))?;
     let span = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
@@ -22,12 +22,10 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
         |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
     if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
-        let mut diagnostic = Diagnostic::new(RULE, span, title)
+        let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
-                .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`");
-        if model.has_spec {
-            diagnostic = diagnostic.help("or declare the users under `users`: the file follows from there");
-        }
+                .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`")
+.help_for_spec("or declare the users under `users`: the file follows from there");
         return Some(
             diagnostic
                 .note("without that line, clients need no password, though CONFIG GET still prints this one")
@@ -35,7 +33,7 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
         );
     }
 
-    if has_invalid_auth_settings(deployment) {
+    if has_invalid_users(deployment) {
         return None;
     }
     let user = default_user(deployment)?;
@@ -48,12 +46,7 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
         return None;
     }
     let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
-    let (label, help) = if !model.has_spec {
-        (
-            "the default user is declared here",
-            "give the user `default` this password in its ACL rules, then remove this line",
-        )
-    } else if user.derived_from.is_none() {
+    let (label, help) = if user.derived_from.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `passwords`")
     } else if deployment.spec.users.is_empty() {
         (
@@ -69,7 +62,8 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
     Some(
         Diagnostic::new(RULE, span, title)
             .related(user.name.span, label)
-            .help(help)
+            .help_for_spec(help)
+            .help_for_files("give the user `default` this password in its ACL rules, then remove this line")
             .note("a server with an ACL file takes the default user's password from that file")
             .owned_by(name),
     )

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, Model, Monitor, Topology};
 use crate::failover::{majority, sentinel_count};
 use crate::rule;
 
-rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
+rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -24,8 +24,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             Diagnostic::new(RULE, monitor.quorum.span, title)
                 .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
         } else {
-            let subject =
-                if model.has_spec { format!("`{}`", sentinel_set.name.value) } else { "it".to_owned() };
+            // Sentinels that are declared one by one have no common name.
+            let is_named = !sentinel_set.nodes.iter().any(|node| model.peers.declares(node));
+            let subject = if is_named { format!("`{}`", sentinel_set.name.value) } else { "it".to_owned() };
             let title = format!(
                 "{quorum} sentinels must agree that the primary of `{name}` is down, but {subject} only has {sentinels}"
             );

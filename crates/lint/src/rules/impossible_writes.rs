@@ -1,24 +1,25 @@
 //! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, pluralize};
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, pluralize};
+use cachewright_model::runtime::{NetworkMode, PortScope};
+use cachewright_model::{Deployment, Model, Node, Topology};
 
 use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
 use crate::rule;
 
-rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Replicas);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model
         .servers()
         .filter(|deployment| deployment.all_nodes_resolved && requires_replicas_to_write(deployment))
     {
-        diagnostics.append(check_deployment(deployment));
+        diagnostics.append(check_deployment(model, deployment));
     }
 }
 
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
-fn check_deployment(deployment: &Deployment) -> Diagnostics {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replica_count) in possible_primaries(deployment) {
@@ -32,7 +33,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         };
         reported.push(span);
         let name = &deployment.name.value;
-        let subject = if node.overrides.get(SETTING).is_some() {
+        let subject = if node.overrides.get(SETTING).is_some() && node.id.0 != *name {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")
@@ -46,14 +47,26 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
             1 => "add replicas, or remove it".to_owned(),
             _ => format!("lower it to {}, or add replicas", replica_count - 1),
         };
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
-                .help(help)
-                .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
-                .owned_by(name),
-        );
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
+            .help(help)
+            .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
+            .owned_by(name);
+        if replica_count == 0 && is_reachable_from_other_hosts(model, node) {
+            diagnostic.level = Level::Warning;
+            diagnostic = diagnostic.note("it may have replicas elsewhere, because other hosts can reach it");
+        }
+        diagnostics.push(diagnostic);
     }
     diagnostics
+}
+
+/// Whether a container publishes a port, or is on its host's network.
+fn is_reachable_from_other_hosts(model: &Model, node: &Node) -> bool {
+    let peers = model.peers.iter().filter(|peer| peer.name.span == node.span);
+    peers.flat_map(|peer| &peer.runtime).any(|runtime| {
+        runtime.network.is_some_and(|network| network.value == NetworkMode::Host)
+            || runtime.ports.iter().any(|port| port.scope >= PortScope::Restricted)
+    })
 }
 
 const SETTING: &str = "min-replicas-to-write";

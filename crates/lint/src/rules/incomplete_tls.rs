@@ -8,7 +8,7 @@ use cachewright_servers::value::StartupError;
 use crate::nodes::tls_errors;
 use crate::rule;
 
-rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings);
+rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings & SelfManaged);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in model.servers_and_sentinels() {
@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             diagnostics.push(diagnostic);
             continue;
         }
-        diagnostics.append(check_certificates(model, servers));
+        diagnostics.append(check_certificates(servers));
         if servers.is_server() {
             diagnostics.append(check_plaintext_links(servers));
             diagnostics.append(check_nodes_agree(servers));
@@ -54,7 +54,7 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 }
 
 /// Reports a missing certificate, key or CA, without which the server does not start.
-fn check_certificates(model: &Model, servers: &Deployment) -> Diagnostics {
+fn check_certificates(servers: &Deployment) -> Diagnostics {
     const ENABLING_SETTINGS: [&str; 3] = ["tls-port", "tls-replication", "tls-cluster"];
     const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
@@ -84,22 +84,17 @@ fn check_certificates(model: &Model, servers: &Deployment) -> Diagnostics {
             StartupError::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
                 Diagnostic::new(RULE, cause, title)
-                    .help(if model.has_spec {
-                        "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`"
-                    } else {
-                        "set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`"
-                    })
+                    .help_for_spec(
+                        "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`",
+                    )
+                    .help_for_files("set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`")
                     .note("the server does not start: \"No tls-cert-file configured!\"")
             }
             StartupError::TlsWithoutCa => {
                 let title = format!("{servers} checks certificates, but has no CA to check them with");
-                let help = if model.has_spec {
-                    "add `ca-cert-file` or `ca-cert-dir` to the table"
-                } else {
-                    "set `tls-ca-cert-file` or `tls-ca-cert-dir`"
-                };
                 Diagnostic::new(RULE, span, title)
-                    .help(help)
+                    .help_for_spec("add `ca-cert-file` or `ca-cert-dir` to the table")
+                    .help_for_files("set `tls-ca-cert-file` or `tls-ca-cert-dir`")
                     .note("client certificates are checked by default; those of primaries and other nodes always are")
             }
             _ => continue,

@@ -7,7 +7,7 @@ use cachewright_servers::catalog::Feature;
 
 use crate::rule;
 
-rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
+rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(model.keyspaces.iter().flat_map(sizes_of_other_types));

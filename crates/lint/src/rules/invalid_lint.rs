@@ -1,9 +1,7 @@
 //! Detects entries of `[lints]` that name an unknown rule, or one whose level cannot change.
 
 use cachewright_diagnostic::builtin::INVALID_LINT;
-use cachewright_diagnostic::{
-    Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, Spanned, closest_match,
-};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Rule, RuleGroup, Spanned, closest_match};
 use cachewright_model::Model;
 use cachewright_model::spec::{Lint, NameMap};
 
@@ -37,7 +35,7 @@ fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
     let known = Rule::all().find(|rule| rule.name == name.value);
     match known.map(Rule::is_lint) {
         Some(true) => None,
-        Some(false) if known.is_some_and(|rule| rule.needs == Needs::Measurements) => {
+        Some(false) if known.is_some_and(|rule| !rule.is_offline()) => {
             let title = format!("`[lints]` cannot change the level of `{}`", name.value);
             Some(Diagnostic::new(RULE, name.span, title).help("remove the line").fix_by_removing(name.span))
         }

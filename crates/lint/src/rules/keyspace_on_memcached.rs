@@ -6,7 +6,7 @@ use cachewright_model::spec::{DataType, Strategy};
 
 use crate::rule;
 
-rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
+rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.memcached().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {

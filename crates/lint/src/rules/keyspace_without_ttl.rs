@@ -5,7 +5,7 @@ use cachewright_model::{Deployment, Model};
 
 use crate::rule;
 
-rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|keyspace| keyspace.spec.ttl.is_none()) {

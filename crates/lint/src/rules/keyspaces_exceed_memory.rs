@@ -7,7 +7,7 @@ use cachewright_servers::value::format_bytes;
 
 use crate::rule;
 
-rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(estimate(model).iter().filter_map(check_deployment));

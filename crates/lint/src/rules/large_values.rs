@@ -6,7 +6,7 @@ use cachewright_model::spec::DataType;
 
 use crate::rule;
 
-rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 /// Sending this much takes about a millisecond at 1 Gbit/s.
 const MAX_VALUE_BYTES: u64 = 100 << 10;

@@ -6,7 +6,7 @@ use cachewright_servers::value::Value;
 
 use crate::rule;
 
-rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & HostNetwork);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -4,10 +4,10 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
 
-use crate::access::has_invalid_auth_settings;
+use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("lost-transactions", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("lost-transactions", group: Durability, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
 /// Measured: 6.2.6 and 8.6.2 keep the transactions, 7.0.15 to 8.0.2 lose them. So does Valkey up to 9.1.0.
 const AFFECTED_REDIS: std::ops::Range<Version> = Version::new(7, 0, 0)..Version::new(8, 6, 0);
@@ -19,13 +19,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let (engine, versions) = (deployment.target.engine, deployment.target.versions);
         let is_affected = engine != Engine::Redis
             || versions.last >= AFFECTED_REDIS.start && versions.first < AFFECTED_REDIS.end;
-        is_affected && deployment.managed.is_none() && !has_invalid_auth_settings(deployment)
+        is_affected && deployment.managed.is_none() && !has_invalid_users(deployment)
     };
     let deployments = model.servers().filter(is_checked);
-    diagnostics.extend(deployments.filter_map(|deployment| check_deployment(model, deployment)));
+    diagnostics.extend(deployments.filter_map(check_deployment));
 }
 
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let aof =
         deployment.configs().find(|server| server.bool_equals("appendonly", true))?.span("appendonly")?;
     let default = deployment.user("default").filter(|user| user.rules_valid)?;
@@ -39,18 +39,20 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         own.enabled && WRITES.iter().any(is_refused)
     };
     let writer = deployment.users.iter().find(writes_more)?;
-    let help = match (deployment.permissions(default).enabled, model.has_spec) {
-        (true, _) => {
-            "move the clients of `default` to another user; then turn it off, with the rules `~* &* +@all`"
-        }
-        (false, true) => "write `users.default = { enabled = false, rules = \"~* &* +@all\" }`",
-        (false, false) => "keep it off, but with all permissions: `user default off ~* &* +@all`",
-    };
+
     let title = format!("a restart loses the transactions and scripts of `{}`", writer.name.value);
     let diagnostic = Diagnostic::new(RULE, default.name.span, title)
         .related(aof, "the AOF is turned on here")
-        .help(help)
         .note("the server replays them with the permissions of the default user, and skips what that may not do");
+    let diagnostic = if deployment.permissions(default).enabled {
+        diagnostic.help(
+            "move the clients of `default` to another user; then turn it off, with the rules `~* &* +@all`",
+        )
+    } else {
+        diagnostic
+            .help_for_spec("write `users.default = { enabled = false, rules = \"~* &* +@all\" }`")
+            .help_for_files("keep it off, but with all permissions: `user default off ~* &* +@all`")
+    };
     Some(diagnostic.owned_by(&deployment.name))
 }
 

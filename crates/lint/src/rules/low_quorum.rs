@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::failover::{majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::rule;
 
-rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, sentinel_set) in monitored_deployments(model) {

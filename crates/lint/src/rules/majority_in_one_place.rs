@@ -1,7 +1,7 @@
 //! Detects a host or zone that holds so many sentinels or cluster primaries that its failure leaves no majority for a
 //! failover.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
 use cachewright_model::failover::{can_be_primary, can_be_promoted};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, Model, Shard, Topology};
@@ -14,12 +14,12 @@ use crate::failover::{
 use crate::nodes::sentinel_set;
 use crate::rule;
 
-rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    // Among files, only the sentinels have to be complete.
+    // Where addresses have to show the machines, only the sentinels have to be complete.
     let is_placed = |Deployment { nodes, all_nodes_resolved, .. }: &&Deployment| {
-        if model.has_spec {
+        if model.knowledge.known.has(Fact::Hosts) {
             *all_nodes_resolved
         } else {
             nodes.len() > 1 && nodes.iter().all(|node| model.is_host_known(node))
@@ -61,7 +61,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     }
     kinds.into_iter().find_map(|kind| {
         let diagnostic = check_domains(kind)?;
-        Some(if model.has_spec { suggest_lower_survives(diagnostic, kind) } else { diagnostic })
+        Some(suggest_lower_survives(diagnostic, kind))
     })
 }
 
@@ -166,7 +166,7 @@ fn check_primaries(
 }
 
 fn suggest_lower_survives(diagnostic: Diagnostic, kind: Survives) -> Diagnostic {
-    diagnostic.help(match kind {
+    diagnostic.help_for_spec(match kind {
         Survives::Zone => {
             "or write `survives = \"host\"` if it does not need to survive the failure of a zone"
         }

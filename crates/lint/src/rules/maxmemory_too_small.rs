@@ -8,7 +8,7 @@ use cachewright_servers::value::format_size_rounded;
 use crate::nodes::matching_nodes;
 use crate::rule;
 
-rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings);
+rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings | Roles);
 
 /// A lower bound for the memory of an empty server: 787 kB on Redis 8.0.6, more on all other measured versions.
 const BASELINE_BYTES: u64 = 700 << 10;

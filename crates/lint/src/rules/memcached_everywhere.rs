@@ -7,12 +7,13 @@ use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings & HostNetwork, tag: Review);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
-        let Some(listen) = server.wildcard_listen_option() else { continue };
-        if server.reachability(model) == Some(Reachability::Internet) {
+    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
+    {
+        // `plain-text-in-public` reports a public address.
+        if !server.listens_everywhere() || server.reachability(model) == Some(Reachability::Internet) {
             continue;
         }
         let host = model.host(server.node.host);
@@ -20,10 +21,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "`{}` needs no login and listens on every network of its hosts",
             server.deployment_name()
         );
+        let span = server.option("listen").map_or(server.node.span, |listen| server.span(listen));
         diagnostics.push(
-            Diagnostic::new(RULE, server.span(listen), title)
+            Diagnostic::new(RULE, span, title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")
-                .help("remove `listen`, or list the addresses you need")
+                .help_for_spec("remove `listen`, or list the addresses you need")
+                .help_for_files("list the addresses that its clients connect to with `-l`")
                 .owned_by(server.deployment_name()),
         );
     }

@@ -35,7 +35,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The number of slab classes that memcached creates at startup (`slabs_init` in slabs.c).
 fn slab_class_count(server: &MemcachedServer<'_>) -> Option<i64> {
-    if server.option("slab_sizes").is_some() || server.option("slab_chunk_max").is_some() {
+    if !server.lacks("slab_sizes")
+        || !server.lacks("slab_chunk_max")
+        || server.is_unknown(&["slab-growth-factor", "no_modern"])
+    {
         return None;
     }
     let factor: f64 = match server.option("slab-growth-factor") {

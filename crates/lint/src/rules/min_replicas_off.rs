@@ -5,7 +5,7 @@ use cachewright_model::{Deployment, Model};
 
 use crate::rule;
 
-rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

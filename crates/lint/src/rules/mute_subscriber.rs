@@ -4,16 +4,16 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{format_acl_rule, has_invalid_auth_settings};
+use crate::access::{format_acl_rule, has_invalid_users};
 use crate::rule;
 
-rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Users & ChannelDefault);
 
 /// The commands that take a channel.
 const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         if deployment.allows_all_channels_by_default() {
             continue;
         }

@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -3,13 +3,13 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Model, User};
 
-use crate::access::{abbreviated_quoted_list, has_invalid_auth_settings};
+use crate::access::{abbreviated_quoted_list, has_invalid_users};
 use crate::rule;
 
-rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let writes_all_keys = |user: &&User| {
             let permissions = deployment.permissions(user);
             let writes = permissions.allows("set", None)

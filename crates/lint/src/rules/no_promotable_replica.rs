@@ -7,7 +7,7 @@ use cachewright_model::{Deployment, Model, Node, Topology};
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
 
-rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
@@ -22,11 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             Topology::Cluster { .. } => check_cluster(deployment),
             Topology::Standalone | Topology::Replicated { .. } => None,
         };
-        diagnostics.extend(if model.has_spec {
-            diagnostic.map(suggest_survives_nothing)
-        } else {
-            diagnostic
-        });
+        diagnostics.extend(diagnostic.map(suggest_survives_nothing));
     }
 }
 
@@ -46,7 +42,10 @@ fn check_sentinel(deployment: &Deployment) -> Option<Diagnostic> {
         let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
         return Some(
-            Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").owned_by(name),
+            Diagnostic::new(RULE, span, title)
+                .help_for_files("start another server with `replicaof`")
+                .help_for_spec("add `replicas = [ … ]` on other hosts")
+                .owned_by(name),
         );
     }
     let unpromotable = unpromotable_groups(deployment);
@@ -95,7 +94,7 @@ fn check_cluster(deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 fn suggest_survives_nothing(diagnostic: Diagnostic) -> Diagnostic {
-    diagnostic.help("or write `survives = \"nothing\"` if this is intended")
+    diagnostic.help_for_spec("or write `survives = \"nothing\"` if this is intended")
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::catalog::Modules;
 
-use crate::access::{default_user, has_invalid_auth_settings, has_unmanaged_users};
+use crate::access::{default_user, has_invalid_users, has_unmanaged_users};
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
 const POLICY: &str = "maxmemory-policy";
 /// Commands that set the TTL of a key.
@@ -26,7 +26,7 @@ const TTL_COMMANDS: [&str; 10] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
         if may_set_ttl(deployment) {
             continue;

@@ -1,6 +1,6 @@
 //! Detects cluster nodes that refuse to start because their bus port is in protected mode and has no TLS.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
 use cachewright_model::{Model, Node};
 use cachewright_servers::value::Value;
 
@@ -21,18 +21,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let span = deployment.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
-        let table = if model.has_spec { " to `config`" } else { "" };
+        let accept = "or, if a firewall lets only trusted hosts reach the bus port, add this";
         let diagnostic = Diagnostic::new(RULE, span.unwrap_or(deployment.version_span), title)
-            .help(if model.has_spec {
-                "declare a `tls` table: nodes then use TLS among themselves"
-            } else {
-                "set `tls-cluster yes` on all nodes"
-            })
-            .suggest(
-                format!("or, if a firewall lets only trusted hosts reach the bus port, add this{table}"),
-                SETTING,
-                false,
-            )
+            .help_for_spec("declare a `tls` table: nodes then use TLS among themselves")
+            .help_for_spec(Help::new(format!("{accept} to `config`"), Suggestion::set(SETTING, false)))
+            .help_for_files("set `tls-cluster yes` on all nodes")
+            .help_for_files(Help::new(accept, Suggestion::set(SETTING, false)))
             .note(
                 "anyone who can reach the bus port can join the cluster, and read, change or delete all data",
             );

@@ -7,15 +7,16 @@ use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Settings, tag: Review);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();
-    for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
+    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
+    {
         let name = &server.deployment.name;
         // Other rules report servers that are open to more than one network.
-        let is_on_one_network = server.reachability(model) == Some(Reachability::Network)
-            && server.wildcard_listen_option().is_none();
+        let is_on_one_network =
+            server.reachability(model) == Some(Reachability::Network) && !server.listens_everywhere();
         if !is_on_one_network || reported.contains(&name.span) {
             continue;
         }

@@ -6,7 +6,7 @@ use cachewright_model::{Model, Node, Origin, Setting};
 use crate::access::{Reachability, node_reachability};
 use crate::rule;
 
-rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];

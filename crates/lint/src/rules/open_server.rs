@@ -55,7 +55,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let mut diagnostic = Diagnostic::new(RULE, span, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
-        .help(auth_help(model, deployment))
+        .help_for_spec(auth_help(deployment))
+        .help_for_files("set `requirepass`, or let it listen only where trusted clients are (`bind`)")
         .note(note);
     if reach == Reachability::Internet {
         diagnostic.level = Level::Error;
@@ -63,11 +64,9 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     Some(diagnostic.owned_by(name))
 }
 
-/// Help text that explains how to turn on authentication for this kind of input and topology.
-fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
-    if !model.has_spec {
-        "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
-    } else if deployment.spec.users.declares(DEFAULT_USER) {
+/// Help text that explains how to turn on authentication in a spec with this topology.
+fn auth_help(deployment: &Deployment) -> &'static str {
+    if deployment.spec.users.declares(DEFAULT_USER) {
         "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
     } else if matches!(deployment.topology, Topology::Standalone) {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"

@@ -8,7 +8,7 @@ use crate::access::Reachability;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings, tag: Review);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let is_private = |runtime: &Runtime| {
@@ -19,7 +19,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.as_ref().is_some_and(is_private) {
         return;
     }
-    for server in MemcachedServer::all(model) {
+    // The containers that we render publish no port.
+    for server in MemcachedServer::all(model).filter(|server| !server.deployment.platform().has_containers())
+    {
         let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
         };

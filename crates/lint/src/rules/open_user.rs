@@ -7,11 +7,11 @@ use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{
     Reachability, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
-    node_reachability, password_syntax, requires_client_certificate,
+    node_reachability, requires_client_certificate,
 };
 use crate::rule;
 
-rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
@@ -23,12 +23,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         if reachable && !deployment.invalid_settings.iter().any(|name| name.starts_with("tls-")) {
-            diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
+            diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
         }
     }
 }
 
-fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.permissions(user))
     {
@@ -39,7 +39,8 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
         format!("anyone can log in as `{name}`: `{}` accepts any password", format_acl_rule(&nopass.value));
     Some(
         Diagnostic::new(RULE, nopass.span, title)
-            .help(format!("remove `nopass` and add `{}`", password_syntax(model)))
+            .help_for_spec("remove `nopass` and add `passwords = { env = \"…\" }`")
+            .help_for_files("remove `nopass` and add `>PASSWORD`")
             .note("protected mode only checks the default user")
             .owned_by(&deployment.name),
     )

@@ -6,7 +6,7 @@ use cachewright_model::spec::DataType;
 
 use crate::rule;
 
-rule!("partial-update-of-string", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("partial-update-of-string", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, _) in model

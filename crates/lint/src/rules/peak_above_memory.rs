@@ -16,7 +16,7 @@ use super::memory_overcommitted::{
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Hosts | Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));

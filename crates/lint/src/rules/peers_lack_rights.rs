@@ -10,12 +10,12 @@ use cachewright_servers::value::Value;
 
 use super::undone_rule;
 use crate::access::{
-    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_auth_settings,
-    has_unmanaged_users,
+    Authentication, abbreviated_quoted_list, authentication, format_acl_rule, has_invalid_peer_password,
+    has_invalid_users, has_unmanaged_users,
 };
 use crate::rule;
 
-rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Topology);
+rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, checks: [check_links => Links, check_deployments => SharedLogins]);
 
 /// A command that a peer needs, with its subcommand.
 type RequiredCommand = (&'static str, Option<&'static str>);
@@ -46,15 +46,19 @@ struct PeerLogin<'m> {
     user: Spanned<&'m str>,
     required_commands: &'static [RequiredCommand],
     needs_hello_channel: bool,
-    /// Help text that explains how to have cachewright generate the user's ACL rules. `None` without a spec.
+    /// Help text that explains how to have cachewright generate the user's ACL rules. `None` if it does not generate them.
     help: Option<String>,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.has_spec {
-        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
-    }
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+}
+
+fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
+    for deployment in model
+        .servers()
+        .filter(|deployment| !has_invalid_users(deployment) && !has_invalid_peer_password(deployment))
+    {
         diagnostics
             .extend(logins_of_peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
     }
@@ -275,7 +279,7 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         LinkKind::Monitoring(_) => &SENTINEL_COMMANDS,
         LinkKind::Voting { .. } => &[],
     };
-    if has_invalid_auth_settings(server) || link.server.is_unknown("acl-pubsub-default") {
+    if has_invalid_users(server) || link.server.is_unknown("acl-pubsub-default") {
         return None;
     }
     let login = PeerLogin {

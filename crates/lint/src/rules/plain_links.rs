@@ -7,12 +7,13 @@ use cachewright_model::{Deployment, Model, Topology};
 use crate::access::{Reachability, address_reachability};
 use crate::rule;
 
-rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, checks: [check_links => Links, check_deployments => Hosts]);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.has_spec {
-        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
-    }
+fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+}
+
+fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         diagnostics.append(check_deployment(model, deployment));
     }

@@ -1,16 +1,17 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::{Deployment, Model, SettingValue};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::value::Value;
 
 use crate::access::{
-    Authentication, Reachability, authentication, has_invalid_auth_settings, node_reachability,
+    Authentication, Reachability, address_reachability, authentication, has_invalid_auth_settings,
+    node_reachability,
 };
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
@@ -37,30 +38,36 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     if tls_unsupported || !port_and_tls_are_valid {
         return None;
     }
-    let (name, host) = (&deployment.name.value, model.host(node.host));
-    let title =
-        format!("`{name}` uses plain text on the internet: `{}` is a public address", host.address.value);
+    let name = &deployment.name.value;
+    let config = deployment.config_for(node);
+    let bound: Vec<_> = match config.value("bind") {
+        Some(Value::Addresses(addresses)) => {
+            addresses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let bound = bound.iter().map(|address| address.trim_start_matches('-'));
+    let address = public_address(model, node, bound, config.span("bind"))?;
+    let title = format!("`{name}` uses plain text on the internet: `{}` is a public address", address.value);
     Some(
-        Diagnostic::new(RULE, host.address.span, title)
+        Diagnostic::new(RULE, address.span, title)
             .related(deployment.name.span, format!("`{}` runs on this host", node.id))
-            .help("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
+            .help_for_files("turn on TLS with `tls-port` and, once all clients use it, set `port 0`; or use a private address")
+.help_for_spec("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
             .note("AUTH and HELLO send passwords unencrypted")
             .owned_by(name),
     )
 }
 
 fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    const ACCESS_OPTIONS: [&str; 6] =
-        ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
-    if ACCESS_OPTIONS.iter().any(|name| deployment.invalid_settings.contains(*name)) {
-        return None;
-    }
     let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
-    let mut open = servers.filter(|server| !server.requires_authentication());
-    let node = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?.node;
-    let (name, host) = (&deployment.name.value, model.host(node.host));
+    let mut open = servers.filter(|server| server.requires_authentication() == Some(false));
+    let server = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?;
+    let (name, node) = (&deployment.name.value, server.node);
+    let listen = server.option("listen").map(|listen| server.span(listen));
+    let address = public_address(model, node, server.addresses(), listen)?;
     let title = format!("`{name}` is open to the internet without a login");
-    let mut diagnostic = Diagnostic::new(RULE, host.address.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, address.span, title)
         .label("a public address")
         .related(deployment.name.span, format!("`{}` runs on this host", node.id))
         .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
@@ -68,6 +75,21 @@ fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic>
         .owned_by(name);
     diagnostic.level = Level::Error;
     Some(diagnostic)
+}
+
+/// The address of a node's host if that is public, or else the first public one that is listed at `listed_at`.
+fn public_address<'a>(
+    model: &Model,
+    node: &Node,
+    mut listed: impl Iterator<Item = &'a str>,
+    listed_at: Option<Span>,
+) -> Option<Spanned<String>> {
+    let is_public = |address: &str| address_reachability(address) == Reachability::Internet;
+    let host = &model.host(node.host).address;
+    if is_public(host) {
+        return Some(host.clone());
+    }
+    Some(Spanned::new(listed.find(|address| is_public(address))?.to_owned(), listed_at?))
 }
 
 #[cfg(test)]

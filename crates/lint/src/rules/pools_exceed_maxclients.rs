@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     /// Headroom for replicas, sentinels, monitoring and administrators.

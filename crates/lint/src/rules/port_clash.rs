@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
-use cachewright_model::peers::{Network, Peer};
+use cachewright_model::peers::Network;
 use cachewright_model::{Deployment, HostId, Model, Node};
 
 use crate::rule;
@@ -81,7 +81,7 @@ fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) 
         port,
         span: servers.config_for(node).setting_or_node_span(name),
         node_span: node.span,
-        owner: if model.has_spec { &servers.name.value } else { &node.id.0 },
+        owner: if model.peers.declares(node) { &node.id.0 } else { &servers.name.value },
         host: node.host,
         purpose,
     };
@@ -136,8 +136,10 @@ fn diagnostic(
 ) -> Diagnostic {
     let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
     let noun = if first.udp { "UDP port" } else { "port" };
-    let place = if model.has_spec { format!("`{other_host}`") } else { other_host.clone() };
-    let is_one_server = !model.has_spec && first.host == other.host;
+    // The host of a server with its own declaration is a description, such as "their pod", and is not shared.
+    let peer = model.peers.iter().find(|peer| peer.name.span == other.node_span);
+    let place = if peer.is_some() { other_host.clone() } else { format!("`{other_host}`") };
+    let is_one_server = peer.is_some() && first.host == other.host;
     let title = if is_one_server {
         format!("`{}` uses {noun} {} twice", first.owner, first.port)
     } else if first.owner == other.owner {
@@ -150,10 +152,9 @@ fn diagnostic(
         if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
     let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
     // Compose profiles or Swarm constraints may keep two services apart, and flags may override a file.
-    let is_uncertain = |peer: &Peer| {
-        peer.name.span == other.node_span && matches!(peer.network(), Network::DockerHost | Network::Unknown)
-    };
-    if !is_one_server && model.peers.iter().any(is_uncertain) {
+    let is_uncertain =
+        peer.is_some_and(|peer| matches!(peer.network(), Network::DockerHost | Network::Unknown));
+    if !is_one_server && is_uncertain {
         diagnostic.level = Level::Warning;
     }
     if span != related {

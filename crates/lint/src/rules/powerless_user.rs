@@ -6,20 +6,20 @@ use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::text::acl::AclRule;
 
 use super::undone_rule::cancelling_rule;
-use crate::access::{has_invalid_auth_settings, password_syntax};
+use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
-        diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
+        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
     }
 }
 
-fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let permissions = deployment.permissions(user);
     let name = &user.name.value;
     // `undone-rule` reports permissions that a later rule revokes.
@@ -41,10 +41,10 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
         });
     }
     if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() {
-        let off = if model.has_spec { "enabled = false" } else { "off" };
         return Some(
             diagnostic(user.name.span, format!("`{name}` cannot log in: it has no password"))
-                .help(format!("add `{}`, or `{off}` to keep it for later", password_syntax(model)))
+                .help_for_spec("add `passwords = { env = \"…\" }`, or `enabled = false` to keep it for later")
+                .help_for_files("add `>PASSWORD`, or `off` to keep it for later")
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }

@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::rule;
 
-rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, sentinel_set) in monitored_deployments(model) {

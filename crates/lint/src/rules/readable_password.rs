@@ -5,16 +5,16 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
 use cachewright_model::{Deployment, Login, Model, Origin, Setting, SettingValue, User};
 
-use crate::access::has_invalid_auth_settings;
+use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Intent);
 
 /// The settings that hold a user's password. `primaryauth` is Valkey's name for `masterauth`.
 const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
         for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {

@@ -10,7 +10,7 @@ use super::log_file_called_stdout::stream_logfile_span;
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Rendered);
 
 /// `unseen-include` does not report relative paths, because this rule does.
 const INCLUDE: &str = "include";

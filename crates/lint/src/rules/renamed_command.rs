@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !deployment.spec.users.is_empty()) {

@@ -6,10 +6,11 @@ use cachewright_model::spec::raw::RawValue;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Monitor, Setting, SettingValue, Topology};
 use cachewright_servers::value::Value;
 
+use crate::access::is_non_empty;
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
+rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, checks: [check_links => Links, check_deployments => Rendered & Roles]);
 
 /// Sentinel's per-primary directive has the same name.
 const SETTING: &str = "rename-command";
@@ -26,10 +27,11 @@ const CLUSTER_COMMAND: &str = "CLUSTER";
 /// A command and its new name, which is empty if the command is disabled.
 type CommandRename = (String, String);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.has_spec {
-        return diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
-    }
+fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.peers.links().filter_map(|link| check_link(&link)));
+}
+
+fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
     let has_peers = |deployment: &&Deployment| {
         deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
     };
@@ -82,11 +84,9 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
         let hidden: Vec<CommandRename> = renamed.iter().filter(|rename| needed(rename)).cloned().collect();
         (!hidden.is_empty()).then_some(hidden)
     };
-    let authenticates = deployment.replication.is_some();
+    let logs_in = deployment.configs().any(|server| server.setting("masterauth").is_some_and(is_non_empty));
     let has_replicas = deployment.has_replicas();
-    let needed_by_replicas = |(old, _): &CommandRename| {
-        has_replicas && (REPLICA_COMMANDS.contains(&old.as_str()) || (authenticates && old == AUTH_COMMAND))
-    };
+    let needed_by_replicas = |(old, _): &CommandRename| has_replicas && is_needed_by_replicas(old, logs_in);
     let cluster = matches!(deployment.topology, Topology::Cluster { .. });
     let needed_by_script = |(old, _): &CommandRename| {
         SCRIPT_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
@@ -105,6 +105,10 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
         sentinels: select(&needed_by_sentinels),
         scripts: select(&needed_by_script),
     }
+}
+
+fn is_needed_by_replicas(command: &str, logs_in: bool) -> bool {
+    REPLICA_COMMANDS.contains(&command) || (logs_in && command == AUTH_COMMAND)
 }
 
 /// Whether the sentinels know the new name of a command.
@@ -179,7 +183,9 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
 /// The same for a connection between two existing servers.
 fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     let is_hidden = |rename: &CommandRename| match link.kind {
-        LinkKind::Replication | LinkKind::FutureReplication => REPLICA_COMMANDS.contains(&rename.0.as_str()),
+        LinkKind::Replication | LinkKind::FutureReplication => {
+            is_needed_by_replicas(&rename.0, link.credentials().is_some_and(|login| login.password.is_some()))
+        }
         LinkKind::Monitoring(monitor) => {
             SENTINEL_COMMANDS.contains(&rename.0.as_str())
                 && !knows_new_name(monitor, rename)

@@ -9,7 +9,7 @@ use cachewright_servers::value::{BufferLimit, format_size_rounded};
 
 use crate::rule;
 
-rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Roles);
 
 /// Suggested limits are rounded up to a multiple of this, to give round numbers.
 const LIMIT_STEP: u64 = 64 << 20;

@@ -1,6 +1,6 @@
 //! Detects a replica on the same machine as its primary.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, builtin, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, builtin, quoted_list};
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, Model, Node, Topology};
@@ -15,13 +15,18 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid_settings.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-        if !intended && !is_cluster && (model.has_spec || spans_known_machines(model, deployment)) {
+        if !intended && !is_cluster && (can_declare_intent(model) || spans_known_machines(model, deployment))
+        {
             diagnostics.extend(check_deployment(model, deployment));
         }
     }
 }
 
-/// Files cannot declare `survives`, so a set that is all on one machine counts as intended.
+fn can_declare_intent(model: &Model) -> bool {
+    model.knowledge.known.has(Fact::Intent)
+}
+
+/// Without `survives`, a set that is all on one machine counts as intended.
 fn spans_known_machines(model: &Model, Deployment { nodes, .. }: &Deployment) -> bool {
     nodes.iter().all(|node| model.is_host_known(node))
         && nodes.iter().any(|node| model.machine_address(node.host) != model.machine_address(nodes[0].host))
@@ -57,11 +62,14 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
     }
     diagnostic = diagnostic.note("if the machine fails, both fail").owned_by(&deployment.name);
-    Some(if model.has_spec {
-        diagnostic.help("put it on another host, or write `survives = \"nothing\"` if this is intended")
-    } else {
-        Diagnostic { level: Level::Warning, ..diagnostic.help("put it on another host") }
-    })
+    if !can_declare_intent(model) {
+        diagnostic.level = Level::Warning;
+    }
+    Some(
+        diagnostic
+            .help_for_spec("put it on another host, or write `survives = \"nothing\"` if this is intended")
+            .help_for_files("put it on another host"),
+    )
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use cachewright_model::{Deployment, Model, Monitor};
 use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
 use crate::rule;
 
-rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, monitor, _) in monitored_deployments(model) {

@@ -6,10 +6,10 @@ use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings};
+use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
 use crate::rule;
 
-rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
 /// Commands without a key that affect all keys, the worst first.
 const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
@@ -29,7 +29,7 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
 ];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         let declared_users =
             deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid);
         diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));

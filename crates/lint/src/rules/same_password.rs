@@ -4,13 +4,13 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
 use cachewright_model::spec::UserPassword;
 use cachewright_model::{Deployment, Model, User};
 
-use crate::access::has_invalid_auth_settings;
+use crate::access::has_invalid_users;
 use crate::rule;
 
-rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         for (index, user) in deployment.users.iter().enumerate() {
             diagnostics.extend(check_duplicate(deployment, user));
             diagnostics.extend(check_shared(deployment, user, &deployment.users[..index]));

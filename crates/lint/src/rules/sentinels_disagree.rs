@@ -8,7 +8,7 @@ use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
 
 use crate::rule;
 
-rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Links);
 
 const HELP: &str = "give all sentinels the same `sentinel monitor` line";
 

@@ -11,7 +11,7 @@ use cachewright_servers::value::Value;
 use super::unlimited_memory::lacks_required_limit;
 use crate::rule;
 
-rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
 
 /// The directives that enable the features which the dependent settings tune.
 const PREREQUISITES: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
@@ -65,7 +65,8 @@ fn dependent_settings<'m>(
     let names = DEPENDENT_SETTINGS.into_iter().chain(defragmentation.map(|directive| directive.name));
     let Some(eviction) = eviction(server) else { return Vec::new() };
     let evaluate = |name| {
-        let setting = server.setting(name)?;
+        // A packaged redis.conf is full of lines that only repeat the default.
+        let setting = server.setting(name).filter(|setting| !deployment.is_default(setting))?;
         let prerequisite = prerequisite(server, setting, eviction)?;
         // Skip unmet prerequisites that another rule already reports.
         let unmet = if is_reported_elsewhere(deployment, server, prerequisite.name) {

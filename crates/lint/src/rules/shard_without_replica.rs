@@ -8,7 +8,7 @@ use cachewright_model::{Deployment, Model, Topology};
 use crate::failover::{FaultTolerance, fault_tolerance};
 use crate::rule;
 
-rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Shards);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

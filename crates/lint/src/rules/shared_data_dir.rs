@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Span, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Span, quoted_list};
 use cachewright_model::{Deployment, Model, Node, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
@@ -11,7 +11,7 @@ use cachewright_servers::value::Value;
 use crate::nodes::filesystem_id;
 use crate::rule;
 
-rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Topology);
+rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Roles);
 
 /// The directives that decide which files a server writes.
 const FILE_DIRECTIVES: [&str; 8] = [
@@ -62,10 +62,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for pairs in shared.values() {
         if let Some(((first, other), further_clashes)) = pairs.split_first() {
-            diagnostics.push(if model.has_spec {
-                diagnostic(model, first, other, further_clashes)
-            } else {
+            diagnostics.push(if model.peers.declares(other.node) {
                 diagnostic_for_files(first, other)
+            } else {
+                diagnostic(model, first, other, further_clashes)
             });
         }
     }
@@ -74,8 +74,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Option<DataDirClaim<'m>> {
     let dir = normalize_path(text(servers, node, "dir")?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine_address(node.host));
-    // A relative path depends on where the server starts, and `/data` is each container's own volume.
-    let is_certain = model.has_spec
+    // Unless we start the server, a relative path depends on where it starts, and `/data` is a container's own volume.
+    let is_certain = model.knowledge.known.has(Fact::Rendered)
         || (model.is_host_known(node) && servers.is_server() && dir.starts_with('/') && dir != "/data");
     is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
 }

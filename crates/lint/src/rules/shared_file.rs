@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level};
 use cachewright_model::{EffectiveConfig, Model, SettingValue};
 use cachewright_servers::value::Value;
 
@@ -11,7 +11,7 @@ use super::shared_data_dir::normalize_path;
 use crate::nodes::{filesystem_id, matching_nodes};
 use crate::rule;
 
-rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 /// A file that each server needs for itself, although sharing it causes no startup error.
 #[derive(Clone, Copy)]
@@ -79,11 +79,16 @@ fn diagnostic(
 ) -> Diagnostic {
     let ExclusiveFile { directive, noun, effect } = file;
     let label = |server: &EffectiveConfig<'_>| {
-        if model.has_spec { server.deployment.to_string() } else { format!("`{}`", server.node.id) }
+        if model.peers.declares(server.node) {
+            format!("`{}`", server.node.id)
+        } else {
+            server.deployment.to_string()
+        }
     };
     let (first_group, other_group) = (label(first), label(other));
     let host = &model.host(other.node.host).name.value;
-    let same_group = model.has_spec && first.deployment.owner() == other.deployment.owner();
+    let same_group =
+        !model.peers.declares(other.node) && first.deployment.owner() == other.deployment.owner();
     let subject = if same_group {
         format!("several nodes of {first_group}")
     } else {
@@ -97,7 +102,8 @@ fn diagnostic(
     if span != related {
         diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
     }
-    if directive == SOCKET && model.has_spec {
+    // If something else starts the server, a flag may override the line.
+    if directive == SOCKET && model.knowledge.known.has(Fact::Rendered) {
         diagnostic.level = Level::Error;
     }
     diagnostic.help(if same_group {

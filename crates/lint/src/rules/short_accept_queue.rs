@@ -7,7 +7,7 @@ use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
 use crate::rule;
 
-rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 const SOMAXCONN: &str = "net.core.somaxconn";
 /// The options that set the length of the queue, for Redis and for memcached.

@@ -8,7 +8,7 @@ use cachewright_servers::value::format_size;
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
 
 const BACKLOG_SIZE: &str = "repl-backlog-size";
 const BACKLOG_TTL: &str = "repl-backlog-ttl";

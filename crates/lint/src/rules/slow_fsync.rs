@@ -7,7 +7,7 @@ use cachewright_model::{EffectiveConfig, Model};
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Intent & Hosts);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

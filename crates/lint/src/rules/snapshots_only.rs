@@ -7,7 +7,7 @@ use cachewright_servers::value::SavePoint;
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
-rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
 
 /// Snapshots this frequent suggest that the user has weighed the loss and accepts it.
 const MAX_SAVE_INTERVAL_SECS: i64 = 300;

@@ -9,7 +9,7 @@ use crate::rule;
 rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| server.option("ext_path").is_none()) {
+    for server in MemcachedServer::all(model).filter(|server| server.lacks("ext_path")) {
         for option in server.node.overrides.list().filter(|option| option.name.starts_with("ext_")) {
             let span = server.span(option);
             let title =

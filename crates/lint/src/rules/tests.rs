@@ -44,7 +44,7 @@ fn every_passing_example_has_no_finding() {
 fn rules_only_report_findings_under_their_own_name() {
     for example in spec_rules().flat_map(|rule| [Example::failing(rule), Example::passing(rule)]) {
         let Some(model) = compile(&example).model else { continue };
-        for Check { rule, run } in inventory::iter::<Check> {
+        for Check { rule, run, .. } in inventory::iter::<Check> {
             let mut diagnostics = Diagnostics::default();
             run(&model, &mut diagnostics);
             let others: Vec<_> = diagnostics.iter().filter(|diagnostic| diagnostic.rule != *rule).collect();

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::rule;
 
-rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
+rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Replicas);
 
 const SETTING: &str = "maxclients";
 /// Connections of a sentinel to a server: one for commands and one for Pub/Sub (`sentinelReconnectInstance` in

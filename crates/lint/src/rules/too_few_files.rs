@@ -8,7 +8,7 @@ use crate::nodes::{ServersByMachine, kernel_setting};
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
 
-rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts | Runtime);
 
 /// The sysctls that limit open files per process and system-wide.
 const PROCESS_LIMIT: &str = "fs.nr_open";

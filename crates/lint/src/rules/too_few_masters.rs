@@ -5,7 +5,7 @@ use cachewright_model::{Model, Topology};
 
 use crate::rule;
 
-rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: Topology);
+rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: Shards & SelfManaged);
 
 /// The fewest primaries that still have a majority when one fails.
 pub(super) const MIN_PRIMARIES: usize = 3;

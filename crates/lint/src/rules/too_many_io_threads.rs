@@ -7,7 +7,7 @@ use cachewright_model::{Deployment, HostId, Model, Node};
 
 use crate::rule;
 
-rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
 
 /// A machine with declared CPUs, and its servers with several threads.
 struct MachineThreads<'m> {

@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::memcached::MemcachedServer;
 use crate::rule;
 
-rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// memcached itself warns above this number.
 const MAX_THREADS: i64 = 64;

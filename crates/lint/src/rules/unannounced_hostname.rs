@@ -6,7 +6,7 @@ use cachewright_servers::value::Value;
 
 use crate::rule;
 
-rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
 
 const ENDPOINT_TYPE: &str = "cluster-preferred-endpoint-type";
 const ANNOUNCE_HOSTNAME: &str = "cluster-announce-hostname";

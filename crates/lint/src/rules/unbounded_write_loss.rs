@@ -7,7 +7,7 @@ use cachewright_model::{EffectiveConfig, Model, Topology};
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::rule;
 
-rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Intent);
 
 const SETTING: &str = "min-replicas-to-write";
 

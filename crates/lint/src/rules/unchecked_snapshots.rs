@@ -6,7 +6,7 @@ use cachewright_model::Model;
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
 
-rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
+rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {

@@ -7,7 +7,7 @@ use cachewright_servers::catalog::Version;
 
 use crate::rule;
 
-rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {

@@ -8,13 +8,13 @@ use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
 use super::peers_lack_rights::is_revoked_peer_command;
-use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_auth_settings};
+use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
 use crate::rule;
 
-rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid) {
             diagnostics.append(check_order(model, deployment, user));
             diagnostics.extend(check_nopass(deployment, user));

@@ -8,7 +8,7 @@ use cachewright_servers::value::format_size_rounded;
 
 use crate::rule;
 
-rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -5,7 +5,7 @@ use cachewright_model::{Deployment, Library, LibraryData, Model};
 
 use crate::rule;
 
-rule!("unfit-for-library", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("unfit-for-library", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -5,7 +5,7 @@ use cachewright_model::Model;
 use cachewright_model::runtime::UnitType;
 
 use crate::rule;
-use crate::runtime::HostedServer;
+use crate::runtime::{HostedServer, Program};
 
 rule!("unit-type-mismatch", group: Operations, level: Error, enabled: ByDefault, needs: Runtime);
 
@@ -43,9 +43,9 @@ fn check_simple(server: &HostedServer<'_>) -> Option<Diagnostic> {
 }
 
 fn check_forking(server: &HostedServer<'_>, unit_type: Span) -> Option<Diagnostic> {
-    let forks = match server.config() {
-        Some(config) => config.boolean("daemonize")?,
-        None => server.daemonize_span().is_some(),
+    let forks = match server.program {
+        Program::Redis(config) | Program::Sentinel(config) => config.boolean("daemonize")?,
+        Program::Memcached(memcached) => !memcached.lacks("daemon"),
     };
     if forks {
         return None;

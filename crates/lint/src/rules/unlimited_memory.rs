@@ -9,7 +9,7 @@ use crate::nodes::matching_nodes;
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
+rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged | Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     if model.runtime.is_some() {

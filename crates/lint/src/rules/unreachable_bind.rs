@@ -12,20 +12,21 @@ use crate::failover::monitored_deployments;
 use crate::rule;
 use crate::runtime::HostedServer;
 
-rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
+rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, checks: [check_runtime => Runtime, check_links => Links, check_hosts => Hosts]);
 
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
 const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if model.runtime.is_some() {
-        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
-    }
-    if !model.has_spec {
-        return diagnostics.extend(
-            model.peers.links().filter_map(|link| check_link(&link).or_else(|| check_announced(&link))),
-        );
-    }
+fn check_runtime(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+}
+
+fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics
+        .extend(model.peers.links().filter_map(|link| check_link(&link).or_else(|| check_announced(&link))));
+}
+
+fn check_hosts(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
     for servers in model.servers_and_sentinels() {
         let explicit = |node: &&Node| {

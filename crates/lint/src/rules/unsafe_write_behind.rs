@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("unsafe-write-behind", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
+rule!("unsafe-write-behind", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in

@@ -1,18 +1,19 @@
-//! Detects a node without persistence that can become the primary of nodes that persist. If it restarts empty, its
-//! replicas lose their data.
+//! Detects a node without persistence that can become the primary of nodes that persist, or that is a primary and is
+//! restarted automatically. If it restarts empty, its replicas lose their data.
 
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Topology};
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::rule;
 
-rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, checks: [check_sets => Roles, check_restarts => Links]);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check_sets(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
@@ -58,6 +59,33 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
             .owned_by(&deployment.name)
     };
     violations.into_iter().map(diagnostic).collect()
+}
+
+/// Reports the primary of a set in which nothing is saved. The rendered start script refuses such a start by itself.
+fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
+    let links: Vec<Link<'_>> =
+        model.peers.links().filter(|link| matches!(link.kind, LinkKind::Replication)).collect();
+    for primary in model.peers.iter().filter(|peer| peer.replicaof().is_none()) {
+        let Some(restart) = primary.runtime.as_ref().and_then(|runtime| runtime.auto_restart) else {
+            continue;
+        };
+        let config = primary.config();
+        let replicas: Vec<_> = links.iter().filter(|link| link.server.name == primary.name).collect();
+        // `check_sets` reports it if a replica saves.
+        let has_saving_replica = replicas.iter().any(|link| link.client.config().persists() == Some(true));
+        // A server that may evict any key is a cache, which may start empty.
+        let is_cache = primary.deployment.find_eviction_policy("allkeys").is_some();
+        if config.persists() != Some(false) || replicas.is_empty() || has_saving_replica || is_cache {
+            continue;
+        }
+        let title = format!("`{}` saves nothing, so a restart empties its replicas too", primary.name.value);
+        diagnostics.push(
+            Diagnostic::new(RULE, config.setting_or_node_span("save"), title)
+                .related(restart, "this starts it again after a crash")
+                .help("let it save to a disk that outlives it, with `appendonly` or `save` points")
+                .note("it comes back empty and still primary, and its replicas copy that"),
+        );
+    }
 }
 
 /// Whether a node is the initial primary, or can be promoted automatically.

@@ -7,7 +7,7 @@ use super::relative_path::first_relative_path;
 use crate::nodes::{describe_nodes, group_by_span};
 use crate::rule;
 
-rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Rendered, tag: Review);
 
 const SETTING: &str = "include";
 

@@ -5,7 +5,7 @@ use cachewright_model::Model;
 
 use crate::rule;
 
-rule!("unsupported-by-library", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
+rule!("unsupported-by-library", group: Keyspaces, level: Error, enabled: ByDefault, needs: Intent);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Needs, Rule, RuleGroup, Span, declare_rule};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Rule, RuleGroup, Span, declare_rule};
 use cachewright_model::Model;
 use cachewright_model::spec::{Date, LintLevel};
 
@@ -10,12 +10,12 @@ use super::invalid_lint::lint_tables;
 
 declare_rule!(RULE, "unused-lint-level", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// Whether `name` is a rule that needs running servers, or a group with such a rule. `check` cannot tell whether an
+/// Whether `name` is a rule that also judges running servers, or a group with such a rule. `check` cannot tell whether an
 /// `allow` entry for it is unused.
 fn needs_running_servers(name: &str) -> bool {
     Rule::all()
-        .filter(|rule| rule.is_lint() && rule.needs == Needs::Measurements)
-        .any(|rule| rule.name == name || rule.group.name() == name)
+        .filter(|rule| rule.is_lint() && rule.needs.iter().any(|facts| facts.has(Fact::Measurements)))
+        .any(|rule| rule.name == name || (rule.group.name() == name && !rule.is_offline()))
 }
 
 /// Reports the `allow` entries in the main spec file that suppress no finding. `silenced` has the spans of the entries
@@ -26,9 +26,8 @@ pub(crate) fn check_unused_allows(model: &Model, today: Date, silenced: &BTreeSe
         for (name, lint) in lints.iter() {
             let allows = lint.level.is_some_and(|level| level.value == LintLevel::Allow);
             let in_other_file = name.span.source != model.span.source;
-            // An entry for this rule or its group could only silence itself. `drift` also reports `exposed-version`,
-            // for the patch releases of running servers.
-            let exempt = [RULE.name, RULE.group.name(), crate::rules::exposed_version::RULE.name];
+            // An entry for this rule or its group could only silence itself.
+            let exempt = [RULE.name, RULE.group.name()];
             let exempt = exempt.contains(&name.value.as_str()) || needs_running_servers(name);
             if !allows || lint.is_expired(today) || in_other_file || exempt || silenced.contains(&name.span) {
                 continue;

@@ -5,7 +5,7 @@ use cachewright_model::{Deployment, Model, Topology};
 
 use crate::rule;
 
-rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -9,7 +9,7 @@ use crate::failover::{
 };
 use crate::rule;
 
-rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Replicas);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

@@ -54,13 +54,13 @@ pub(super) struct ConfigContext<'a> {
 
 impl ConfigContext<'_> {
     /// False for the configuration of an existing server, whose messages must not mention keys of a spec.
-    pub(super) fn has_spec(&self) -> bool {
+    pub(super) fn uses_spec_syntax(&self) -> bool {
         self.sources.syntax(Some(self.version_span)) == Syntax::Spec
     }
 
     /// How to get a feature that the build lacks. `declaration` is its line in a spec's `build` table.
     pub(super) fn feature_help(&self, declaration: &str) -> String {
-        if self.has_spec() {
+        if self.uses_spec_syntax() {
             format!("set `build = {{ {declaration} }}` if the build has it")
         } else {
             "use a build or load a module that has it".to_owned()

@@ -15,7 +15,6 @@ pub(super) fn resolve(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
-    let without_dashes = name.value.trim_start_matches('-');
     let diagnostic = match memcached::option(name) {
         Some(definition) if matches!(value_kind(definition), Some(OptionValue::Action { .. })) => {
             not_a_setting(definition, name)
@@ -25,12 +24,7 @@ pub(super) fn resolve(
             Err(diagnostic) => *diagnostic,
         },
         None => {
-            let mut letters = without_dashes.chars();
-            let short = match (letters.next(), letters.next()) {
-                (Some(letter), None) => memcached::option_by_short_flag(letter),
-                _ => None,
-            };
-            let Some(definition) = short.or_else(|| memcached::option(without_dashes)) else {
+            let Some(definition) = option_meant(name) else {
                 let similar = memcached::suggest(context.target.versions, name);
                 return report_unknown(name, &similar, context, diagnostics);
             };
@@ -41,7 +35,18 @@ pub(super) fn resolve(
         }
     };
     diagnostics.push(diagnostic.owned_by(context.owner));
-    Err(name.value.clone())
+    Err(option_meant(name).map_or(name.as_str(), |definition| definition.name).to_owned())
+}
+
+/// The option in `memory-limit`, `--memory-limit` or `-m`.
+fn option_meant(name: &str) -> Option<&'static MemcachedOption> {
+    let without_dashes = name.trim_start_matches('-');
+    let mut letters = without_dashes.chars();
+    let short = match (letters.next(), letters.next()) {
+        (Some(letter), None) => memcached::option_by_short_flag(letter),
+        _ => None,
+    };
+    short.or_else(|| memcached::option(without_dashes))
 }
 
 fn value_kind(definition: &MemcachedOption) -> Option<OptionValue> {
@@ -90,7 +95,6 @@ pub(super) fn lines(
             let title = format!("memcached accepts `{name}` and ignores it");
             let diagnostic = Diagnostic::new(builtin::IGNORED_DIRECTIVE, span, title).help("remove it");
             diagnostics.push(diagnostic.fix_by_removing(span).owned_by(raw.context.owner));
-            misread_span = Some(span);
         } else {
             let note = value.as_ref().map(|value| format!("it would use `{value}`"));
             misread_span = raw.report_misread(&validation, span, unit, note, diagnostics).or(misread_span);
@@ -153,8 +157,7 @@ pub(super) fn report_conflicts(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) {
-    // An invalid option is missing from the settings, so the checks would use its default instead.
-    if !merged.invalid_settings.is_empty() {
+    if merged.invalid_settings.contains("config") {
         return;
     }
     report_negations(merged, context, diagnostics);
@@ -168,6 +171,8 @@ pub(super) fn report_conflicts(
         }
     }
 
+    // An invalid option is missing from the settings, so its default was used instead.
+    problems.retain(|problem| !problem.options.iter().any(|name| merged.invalid_settings.contains(*name)));
     for problem in problems {
         let mut spans = problem.options.iter().filter_map(|name| merged.settings.get(name)?.origin.span());
         let span = spans.next().unwrap_or(context.version_span);

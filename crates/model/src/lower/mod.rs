@@ -105,7 +105,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     }
     let integrations = spec.integrations.as_ref();
     Model {
-        has_spec: !layers.is_imported,
+        knowledge: crate::Knowledge::of_spec(),
         runtime: None,
         peers: Peers::default(),
         name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),

@@ -146,7 +146,7 @@ fn unavailable_in_version<D, F>(
     match (later, removed) {
         (Some(facts), _) => {
             let (since, noun) = (short_version(facts.since), context.setting_noun());
-            let raise = if context.has_spec() { "raise `version`" } else { "raise the version" };
+            let raise = if context.uses_spec_syntax() { "raise `version`" } else { "raise the version" };
             let qualifier =
                 if matches!(context.scope, ConfigScope::Sentinel(..)) { " of the sentinels" } else { "" };
             diagnostic(format!("`{}` needs {engine} {since}, and {runs}", name.value))
@@ -228,7 +228,9 @@ pub(super) fn report_unknown(
         },
     };
     diagnostics.push(diagnostic.owned_by(context.owner));
-    Err(name.value.clone())
+    // Only the setting that was probably meant is unknown. The rules for all others still run.
+    let meant = similar.first().and_then(|similar| canonical_name(similar, context));
+    Err(meant.unwrap_or(name).to_owned())
 }
 
 /// Warns that a name is rendered unchecked, because the target is newer than the catalog.

@@ -292,11 +292,11 @@ impl<'a> RawSetting<'a> {
             self.source_text().rsplit(|c: char| c.is_ascii_digit()).next().map(str::to_ascii_lowercase);
         let is_megabytes =
             unit == Some(ValueUnit::Megabytes) && matches!(suffix.as_deref(), Some("m" | "mb" | "mi"));
-        if is_megabytes && !self.context.has_spec() {
+        if is_megabytes {
             return None;
         }
         let (product, separator) =
-            (self.context.product(), if self.context.has_spec() { " = " } else { " " });
+            (self.context.product(), if self.context.uses_spec_syntax() { " = " } else { " " });
         let title = format!(
             "{product} does not read `{}{separator}{}` as written: {misread}",
             self.name.value,

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Span, Spanned};
+use cachewright_diagnostic::{Fact, Span, Spanned};
 
 use super::{Network, Peer, Peers, ReplicaSet};
-use crate::{Deployment, Host, HostId, Model, Monitor, Node, NodeId, Topology};
+use crate::{Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, Topology};
 
 /// No rule distinguishes larger numbers of identical nodes.
 const MAX_COPIES: usize = 100;
@@ -25,7 +25,14 @@ impl Peers {
         let Assembler { hosts, mut sentinels, .. } = assembler;
         sentinels.sort_by(|a, b| a.name.value.cmp(&b.name.value));
         deployments.extend(sentinels);
-        Model { runtime: None, hosts, deployments, peers: self, ..base.clone() }
+        // What concerns a single server is judged on its own model, which has its users and its runtime.
+        let knowledge = Knowledge::of(&[Fact::Roles, Fact::Replicas, Fact::Links]);
+        Model { knowledge, runtime: None, hosts, deployments, peers: self, ..base.clone() }
+    }
+
+    /// Whether a node has its own name and declaration, such as a file or a service, and is not one of a list of hosts.
+    pub fn declares(&self, node: &Node) -> bool {
+        self.all.iter().any(|peer| peer.name.span == node.span)
     }
 
     /// The machine that a file is for: its `bind` address, or loopback if the whole set replicates over that.
@@ -51,6 +58,23 @@ impl Peers {
         })
     }
 
+    /// Whether a server without replicas is meant to have none. A container's project or manifests list what runs
+    /// beside it, but a file or a unit is one machine of any number.
+    fn is_alone(&self, set: &ReplicaSet, index: usize, may_be_replica: impl Fn(&Peer) -> bool) -> bool {
+        let peer = &self.all[index];
+        // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
+        let may_get_replicas = (peer.copies > 1 && self.all.iter().any(|other| other.sentinel.is_some()))
+            || !peer.config().bool_equals("cluster-enabled", false);
+        set.primary == Some(index)
+            && peer
+                .runtime
+                .as_ref()
+                .is_some_and(|runtime| runtime.is_container() && runtime.has_known_mounts())
+            && peer.replicaof().is_none()
+            && !may_get_replicas
+            && !self.all.iter().any(may_be_replica)
+    }
+
     /// Whether these members of a set are likely to be all of their kind.
     ///
     /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
@@ -71,7 +95,7 @@ impl Peers {
 impl Model {
     /// Whether the input shows the machine and file system of a node. Such a host of a file is named after its address.
     pub fn is_host_known(&self, node: &Node) -> bool {
-        self.has_spec || self.host(node.host).name.parse::<IpAddr>().is_ok()
+        self.knowledge.known.has(Fact::Hosts) || self.host(node.host).name.parse::<IpAddr>().is_ok()
     }
 }
 
@@ -99,9 +123,10 @@ impl Assembler<'_> {
             name: first.name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(set, &members),
-            all_nodes_resolved: set.primary.is_some()
-                && members.len() > 1
-                && peers.is_complete(set, &members, may_be_replica),
+            all_nodes_resolved: match members[..] {
+                [only] => peers.is_alone(set, only, may_be_replica),
+                _ => set.primary.is_some() && peers.is_complete(set, &members, may_be_replica),
+            },
             invalid_settings: self.invalid_settings(&members),
             ..first.deployment.clone()
         };

@@ -1,6 +1,6 @@
 //! What no managed service can do, and the limits that its table has.
 
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Fact};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Deployment, Managed, Model, Topology, User};
 use cachewright_servers::text::acl::AclRule;
@@ -35,7 +35,8 @@ pub(crate) fn check(
     // Lowering has reported a version that the service lacks.
     let Some(managed) = &deployment.managed else { return Vec::new() };
     let mut found = topology(deployment, managed);
-    if model.has_spec {
+    // The name of an existing cache is only a label for it here.
+    if model.knowledge.known.has(Fact::Rendered) {
         found.extend(self::name(deployment, managed));
     }
     found.extend(deployment.users.iter().flat_map(|user| self::user(deployment, managed, user, limits)));

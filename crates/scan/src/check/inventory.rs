@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Sources, Span, Spanned};
-use cachewright_lint::{CheckedServer, Compiled};
-use cachewright_model::{Model, Property, UnknownScope};
+use cachewright_diagnostic::{Diagnostic, Sources, Span};
+use cachewright_lint::{CheckedServer, Compiled, Gap, gaps};
+use cachewright_model::{Deployment, Model, Property, UnknownScope};
 use cachewright_servers::catalog::Release;
 
 use super::CheckRun;
@@ -38,13 +38,8 @@ impl CheckRun {
     pub fn servers(&self) -> Vec<ServerRow> {
         let mut rows = Vec::new();
         for spec in &self.specs.compiled {
-            for (name, release, copies) in spec.model.iter().flat_map(deployments) {
-                rows.push(ServerRow {
-                    copies,
-                    release: Some(release),
-                    ..ServerRow::new(name, name.span, &spec.sources)
-                });
-            }
+            let Some(model) = &spec.model else { continue };
+            rows.extend(model.deployments.iter().map(|set| ServerRow::declared(model, set, &spec.sources)));
         }
         for (_, stack) in &self.stacks {
             rows.extend(stack.servers.iter().map(|server| ServerRow::existing(server, &stack.sources)));
@@ -86,6 +81,18 @@ impl ServerRow {
         }
     }
 
+    fn declared(model: &Model, set: &Deployment, sources: &Sources) -> Self {
+        let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
+        let gaps = gaps(model.knowledge, set);
+        ServerRow {
+            copies: set.nodes.len(),
+            release: Some(Release { versions, ..set.target.release() }),
+            coverage: if gaps.is_empty() { Coverage::Full } else { Coverage::Partial },
+            unknown: gaps.iter().map(|gap| gap.name().to_owned()).collect(),
+            ..Self::new(&set.name, set.name.span, sources)
+        }
+    }
+
     fn existing(server: &CheckedServer, sources: &Sources) -> Self {
         if server.is_fork {
             return ServerRow {
@@ -101,12 +108,16 @@ impl ServerRow {
             UnknownScope::Version => "version",
             UnknownScope::Runtime => "runtime",
         });
+        // An unknown names the cause of missing facts, and does so more precisely.
+        let gaps =
+            server.gaps.iter().filter(|gap| server.unknowns.is_empty() || matches!(gap, Gap::Setting(_)));
+        let unknown: BTreeSet<String> = unknown.chain(gaps.map(Gap::name)).map(str::to_owned).collect();
         ServerRow {
             copies: server.copies,
             release: Some(server.release),
             is_release_assumed: server.is_release_assumed,
-            coverage: if server.unknowns.is_empty() { Coverage::Full } else { Coverage::Partial },
-            unknown: unknown.map(str::to_owned).collect(),
+            coverage: if unknown.is_empty() { Coverage::Full } else { Coverage::Partial },
+            unknown,
             ..Self::new(&server.name, server.name.span, sources)
         }
     }
@@ -119,12 +130,4 @@ impl ServerRow {
             ..Self::new(&unit.to_string_lossy(), span, &result.sources)
         })
     }
-}
-
-/// The name, release and number of nodes of each deployment and sentinel set.
-pub(super) fn deployments(model: &Model) -> impl Iterator<Item = (&Spanned<String>, Release, usize)> {
-    model.deployments.iter().map(|set| {
-        let versions = set.managed.as_ref().map_or(set.target.versions, |managed| managed.version.version);
-        (&set.name, Release { versions, ..set.target.release() }, set.nodes.len())
-    })
 }

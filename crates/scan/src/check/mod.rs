@@ -8,7 +8,7 @@ pub mod report;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::{Diagnostic, Level, Rule, RuleGroup, builtin};
+use cachewright_diagnostic::{Diagnostic, Level, Rule, Tag, builtin};
 use cachewright_lint::fix::{FixOutcome, apply_fixes, apply_fixes_with};
 use cachewright_lint::{Compiled, compile, silence};
 use cachewright_model::spec::Date;
@@ -104,11 +104,7 @@ fn is_for_development(file: &Path, searched: &[PathBuf]) -> bool {
 
 /// An open port is also a risk on a laptop. An old version is one if the port is open.
 fn is_production_advice(diagnostic: &Diagnostic) -> bool {
-    use RuleGroup::{Durability, Memory, Operations};
-    diagnostic.level != Level::Error
-        && diagnostic.rule != builtin::PARTLY_CHECKED
-        && (matches!(diagnostic.rule.group, Durability | Memory | Operations)
-            || diagnostic.rule.name == "exposed-version")
+    diagnostic.level != Level::Error && diagnostic.rule.has_tag(Tag::Production)
 }
 
 /// Applies the safe fixes of all findings that are not silenced, in memory.
@@ -144,7 +140,7 @@ fn report_unread(file: &UnreadFile, reader: &ConfinedReader) -> Compiled {
 /// Baselines, facts and the files of other tools also have `format` or `extends`, but they have no deployments.
 fn is_spec(compiled: &Compiled) -> bool {
     let starts_deployment = |line: &str| line.starts_with('[') && mentions_server(line);
-    compiled.model.iter().flat_map(self::inventory::deployments).next().is_some()
+    compiled.model.as_ref().is_some_and(|model| !model.deployments.is_empty())
         || compiled.sources.iter().any(|source| source.text.lines().any(starts_deployment))
 }
 

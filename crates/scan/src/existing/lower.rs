@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Needs, Sources, Span, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, builtin};
 use cachewright_model::spec::{Layers, Spec};
 use cachewright_model::{Model, Origin, Setting, SettingValue, spec};
 use cachewright_servers::catalog;
@@ -62,7 +62,9 @@ impl ServerCheck<'_> {
             model
         });
         // The other findings are about the spec that we generated, which the user never sees.
-        diagnostics.retain_mut(|diagnostic| diagnostic.rule.needs == Needs::Settings);
+        diagnostics.retain_mut(|diagnostic| {
+            diagnostic.rule.applies(Facts::of(&[Fact::Lines, Fact::Settings, Fact::Version]))
+        });
         diagnostics.extend(
             syntax_errors
                 .into_iter()

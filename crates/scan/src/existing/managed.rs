@@ -1,10 +1,12 @@
 //! Checks the caches of managed services, each as a spec in memory.
 
-use cachewright_diagnostic::{ArgLayout, Diagnostic, Diagnostics, Needs, Notation, Sources, Syntax, builtin};
-use cachewright_lint::{CheckedServer, Compiled, apply_lints, check_where};
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation, Sources, Syntax};
+use cachewright_lint::{CheckedServer, Compiled, Gap, apply_lints, gaps};
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Date, Layers};
-use cachewright_model::{Model, Property, UnknownScope, spec};
+use cachewright_model::{Knowledge, Model, Property, UnknownScope, spec};
 
 use super::partial;
 use crate::{ManagedCache, Stack, set_path_with_span};
@@ -28,6 +30,7 @@ pub fn lower(cache: &ManagedCache, sources: &Sources, diagnostics: &mut Diagnost
         ..Layers::default()
     };
     let mut model = cachewright_model::lower(&spec::decode(&layers, diagnostics)?, &layers, diagnostics);
+    model.knowledge = knowledge(cache);
     let deployment = model.deployments.first_mut()?;
     deployment.invalid_settings.extend(cache.unknowns.iter().filter_map(|unknown| match &unknown.scope {
         UnknownScope::Setting(name) if name == Property::Password.name() => Some("requirepass".to_owned()),
@@ -41,18 +44,22 @@ pub fn lower(cache: &ManagedCache, sources: &Sources, diagnostics: &mut Diagnost
 pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
     for cache in &stack.caches {
         let mut found = Diagnostics::default();
+        let mut missing = BTreeSet::from([Gap::Fact(Fact::Settings)]);
         if let Some(model) = lower(cache, &stack.sources, &mut found) {
-            found.append(check_where(&model, |rule| {
-                rule.needs == Needs::Settings && (cache.is_server || !rule.is_lint())
-            }));
+            missing =
+                model.deployments.iter().flat_map(|deployment| gaps(model.knowledge, deployment)).collect();
+            let mut of_rules = cachewright_lint::check(&model);
+            // A parameter group or a user alone can be invalid, but there is no server to give advice about.
+            of_rules.retain_mut(|diagnostic| cache.is_server || !diagnostic.rule.is_lint());
+            found.append(of_rules);
             apply_lints(&model, today, &mut found);
         }
-        let is_version_unknown = cache.is_unknown(Property::Version.name());
+        let known = knowledge(cache).known;
         found.retain_mut(|diagnostic| {
             // Fixes are edits of a spec, and cannot be applied to Terraform.
             (diagnostic.fix, diagnostic.notation) =
                 (None, Some(Notation { syntax: Syntax::Terraform, layout: ArgLayout::Inline, place: None }));
-            is_relevant(diagnostic, is_version_unknown)
+            diagnostic.rule.applies(known)
         });
         all.diagnostics.append(found);
         if cache.is_server {
@@ -60,7 +67,8 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
                 name: cache.name.clone(),
                 copies: 1,
                 release: cache.release,
-                is_release_assumed: is_version_unknown,
+                is_release_assumed: !known.has(Fact::Version),
+                gaps: missing,
                 is_fork: false,
                 unknowns: cache
                     .unknowns
@@ -75,10 +83,21 @@ pub(super) fn check(stack: &Stack, today: Date, all: &mut Compiled) {
     }
 }
 
-fn is_relevant(diagnostic: &Diagnostic, is_version_unknown: bool) -> bool {
-    let depends_on_version =
-        [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNVERIFIED_ON_PLATFORM].contains(&diagnostic.rule);
-    (diagnostic.rule.needs == Needs::Settings
-        || [builtin::INVALID_FIELD, builtin::LITERAL_SECRET].contains(&diagnostic.rule))
-        && !(is_version_unknown && depends_on_version)
+fn knowledge(cache: &ManagedCache) -> Knowledge {
+    let mut knowledge = Knowledge::of(&[
+        Fact::Resource,
+        Fact::Settings,
+        Fact::Users,
+        Fact::DefaultUserRules,
+        Fact::ProtectedMode,
+    ]);
+    if !cache.is_unknown(Property::Version.name()) {
+        knowledge.add(Fact::Version);
+        knowledge.add(Fact::ChannelDefault);
+    }
+    if [Property::Replicas, Property::Shards].iter().all(|count| !cache.is_unknown(count.name())) {
+        knowledge.add(Fact::Replicas);
+        knowledge.add(Fact::Shards);
+    }
+    knowledge
 }

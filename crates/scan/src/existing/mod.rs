@@ -1,6 +1,7 @@
 //! Checks existing servers: each one alone, as a spec in memory, and then those that work together. Reading their
 //! files is left to `readers`.
 
+mod knowledge;
 mod lines;
 mod lower;
 pub mod managed;
@@ -13,8 +14,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, builtin};
-use cachewright_lint::{CheckedServer, Compiled};
+use cachewright_diagnostic::{Diagnostic, Fact, builtin};
+use cachewright_lint::{CheckedServer, Compiled, Gap};
 use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Release;
@@ -48,7 +49,7 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
         all.diagnostics.extend(result.diagnostics.iter().cloned().map(of_server(indexes[0])));
         all.password_spans.extend(&result.password_spans);
     }
-    peers::check_together(stack, &checked, today, &mut all.diagnostics);
+    let are_roles_known = peers::check_together(stack, &checked, today, &mut all.diagnostics);
     let is_fatal =
         |error: &&Diagnostic| [builtin::MISSING_CONFIG_FILE, builtin::INVALID_COMMAND].contains(&error.rule);
     let missing_files: Vec<_> =
@@ -65,6 +66,9 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
             .iter()
             .find(|other| other.rule == builtin::PARTLY_CHECKED && other.span() == Some(span));
         row.unknowns.extend(limit.map(|limit| Unknown::new(UnknownScope::AnySetting, span, &limit.title)));
+        if !are_roles_known {
+            row.gaps.insert(Gap::Fact(Fact::Roles));
+        }
         all.servers.push(row);
     }
     managed::check(stack, today, &mut all);
@@ -93,6 +97,7 @@ fn rows(stack: &Stack, checked: &[Copies]) -> BTreeMap<usize, CheckedServer> {
             (indexes[0], CheckedServer { copies: 0, unknowns: Vec::new(), ..result.row(server) })
         });
         row.copies += indexes.len();
+        row.gaps.extend(result.gaps.iter().cloned());
         for unknown in &result.unknowns {
             let unknown = Unknown { span: stack.sources.resolve(unknown.span), ..unknown.clone() };
             if !row.unknowns.contains(&unknown) {

@@ -148,7 +148,7 @@ impl ServerCheck<'_> {
     }
 
     /// The unknown settings, by their names in the model.
-    fn unknown_names(&self, target: &Target) -> Vec<String> {
+    pub(super) fn unknown_names(&self, target: &Target) -> Vec<String> {
         let mut names = Vec::new();
         for scope in &self.unknown_scopes {
             if let UnknownScope::Setting(name) = scope {

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{
-    Diagnostic, Diagnostics, Level, Needs, Rule, RuleGroup, Sources, Span, Spanned, builtin,
-};
-use cachewright_lint::rules::{endless_failover, hasty_failover, maxmemory_too_small, too_few_masters};
-use cachewright_lint::{apply_lints, check_where};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, RuleGroup, Sources, Span, Spanned, builtin};
+
+use cachewright_lint::{apply_lints, check};
 use cachewright_model::Model;
 use cachewright_model::peers::{Address, Peer, Peers};
 use cachewright_model::spec::Date;
@@ -18,29 +16,30 @@ use crate::{ExistingServer, Stack};
 /// Rules compare servers in pairs. Identical pods count once.
 const MAX_PEERS: usize = 250;
 
-/// Adds the findings of the topology rules to those of the single servers.
-pub(super) fn check_together(stack: &Stack, checked: &[Copies], today: Date, diagnostics: &mut Diagnostics) {
+/// Adds the findings of the topology rules to those of the single servers. Returns false if there are too many.
+pub(super) fn check_together(
+    stack: &Stack,
+    checked: &[Copies],
+    today: Date,
+    diagnostics: &mut Diagnostics,
+) -> bool {
     if let Some(excess) = checked.get(MAX_PEERS) {
         let title =
             format!("the servers were not checked together: the limit is {MAX_PEERS} different servers");
         let span = stack.servers[excess.indexes[0]].declaration.span;
-        return diagnostics
+        diagnostics
             .push(Diagnostic::new(builtin::PARTLY_CHECKED, span, title).help("check fewer files at once"));
+        return false;
     }
-    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else { return };
+    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else { return true };
     let model =
         Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect()).into_model(base);
-    let mut found = check_where(&model, applies);
+    let mut found = check(&model);
     apply_lints(&model, today, &mut found);
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
     diagnostics.extend(merge_copied_lines(&stack.sources, found));
-}
-
-fn applies(rule: &Rule) -> bool {
-    let finds_more_with_roles = [endless_failover::RULE, hasty_failover::RULE, maxmemory_too_small::RULE];
-    // Shards are assigned at run time.
-    (rule.needs == Needs::Topology && rule != too_few_masters::RULE) || finds_more_with_roles.contains(&rule)
+    true
 }
 
 fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
@@ -99,7 +98,10 @@ fn hash_at(sources: &Sources, span: Span) -> Option<String> {
 
 /// Where a server's own finding and one about its peers have the same cause, keeps one of them.
 fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diagnostics) {
-    let line = |diagnostic: &Diagnostic| diagnostic.span().map(|span| sources.line_span(span));
+    // Only a line of a server's configuration has a single cause. A declaration can have any number of findings.
+    let is_setting = |span: &Span| span.start < span.end && sources.get(span.source).is_mapped();
+    let line =
+        |diagnostic: &Diagnostic| diagnostic.span().filter(is_setting).map(|span| sources.line_span(span));
     let is_error = |diagnostic: &&Diagnostic| diagnostic.level == Level::Error;
     let is_about_access = |diagnostic: &Diagnostic| {
         diagnostic.rule.group == RuleGroup::Acl
@@ -107,13 +109,16 @@ fn drop_overlaps(sources: &Sources, together: &mut Diagnostics, alone: &mut Diag
     };
     let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.level, diagnostic.span());
     let reported: BTreeSet<_> = alone.iter().map(key).collect();
-    let broken: BTreeSet<_> = alone.iter().filter(is_error).map(line).collect();
+    let broken: BTreeSet<_> = alone.iter().filter(is_error).filter_map(line).collect();
     // A line that is already an error for its own server needs no second finding.
-    together
-        .retain_mut(|diagnostic| !reported.contains(&key(diagnostic)) && !broken.contains(&line(diagnostic)));
+    together.retain_mut(|diagnostic| {
+        !reported.contains(&key(diagnostic)) && !line(diagnostic).is_some_and(|line| broken.contains(&line))
+    });
     // The error about a peer shows what a finding about access on the same line leads to.
-    let explained: BTreeSet<_> = together.iter().filter(is_error).map(line).collect();
-    alone.retain_mut(|diagnostic| !(is_about_access(diagnostic) && explained.contains(&line(diagnostic))));
+    let explained: BTreeSet<_> = together.iter().filter(is_error).filter_map(line).collect();
+    alone.retain_mut(|diagnostic| {
+        !(is_about_access(diagnostic) && line(diagnostic).is_some_and(|line| explained.contains(&line)))
+    });
 }
 
 /// The files of a replica set are mostly copies of each other. A wrong line in all of them is one mistake.

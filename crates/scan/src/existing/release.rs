@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Sources, builtin};
-use cachewright_lint::rules::exposed_version;
+
 use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
@@ -142,14 +142,7 @@ impl ServerCheck<'_> {
                 let reason = format!("cachewright does not know {}, and checked it as {release}", tag.value);
                 let unknown = Unknown::new(UnknownScope::Version, tag.span, reason);
                 result.unknowns.push(unknown);
-                if self.server.kind != ConfigKind::Sentinel {
-                    result.diagnostics.extend(exposed_version::check_release(
-                        tag.value,
-                        tag.span,
-                        true,
-                        |_| false,
-                    ));
-                }
+
                 result.choice.release = tag.value;
                 result
             }

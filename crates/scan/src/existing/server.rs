@@ -2,14 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Needs, Owner, Rule, Sources, Span, builtin};
-use cachewright_lint::rules::{
-    clients_locked_out, exposed_version, ignored_requirepass, mute_subscriber, open_user, undone_rule,
-    unreachable_bind,
-};
-use cachewright_lint::{CheckedServer, apply_lints, check_where};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Location, Owner, Sources, Span};
+
+use cachewright_lint::{CheckedServer, Gap, apply_lints, check, gaps};
 use cachewright_model::spec::Date;
-use cachewright_model::{Deployment, Model, Unknown, UnknownScope};
+use cachewright_model::{Deployment, Knowledge, Model, Unknown, UnknownScope};
 use cachewright_servers::catalog::Target;
 
 use super::lower::Lowered;
@@ -39,6 +36,7 @@ pub(super) struct ServerResult {
     pub diagnostics: Diagnostics,
     pub password_spans: Vec<Span>,
     pub unknowns: Vec<Unknown>,
+    pub gaps: BTreeSet<Gap>,
 }
 
 impl ServerResult {
@@ -55,6 +53,7 @@ impl ServerResult {
             is_fork: server.is_fork(),
             is_release_assumed: matches!(self.choice.certainty, Certainty::Assumed | Certainty::Unknown),
             unknowns: self.unknowns.clone(),
+            gaps: self.gaps.clone(),
         }
     }
 }
@@ -81,6 +80,8 @@ impl<'s> ServerCheck<'s> {
             diagnostics,
             password_spans,
             unknowns: self.server.all_unknowns(self.sources),
+            // Until the rules have run.
+            gaps: BTreeSet::from([Gap::Fact(Fact::Settings)]),
         };
         if let Some(error) = unsupported_error(choice.release, self.server) {
             return ServerResult { diagnostics: std::iter::once(error).collect(), model: None, ..result };
@@ -88,68 +89,43 @@ impl<'s> ServerCheck<'s> {
         self.report_rejected_lines(&target, &mut result.diagnostics);
         // Before the rules run: this only filters the findings about single lines.
         self.drop_uncertain_errors(&target, &mut result);
-        self.run_rules(&target, &mut result);
+        let knowledge = self.knowledge(choice);
         result.diagnostics.retain_mut(|diagnostic| {
-            self.is_relevant(diagnostic, choice.certainty) && self.anchor(diagnostic)
+            diagnostic.rule.applies(knowledge.known) && !self.is_about_stock_line(diagnostic)
         });
+        self.run_rules(&target, knowledge, &mut result);
+        result.diagnostics.retain_mut(|diagnostic| self.anchor(diagnostic));
         result.diagnostics.sort();
         result
     }
 
-    fn run_rules(&self, target: &Target, result: &mut ServerResult) {
+    fn run_rules(&self, target: &Target, knowledge: Knowledge, result: &mut ServerResult) {
         let Some(model) = result.model.clone() else { return };
-        let mut model = self.without_unknowns(model, target);
-        result.diagnostics.append(check_where(&model, |rule| self.can_run(rule)));
+        result.gaps = self.gaps(&model, knowledge, target);
+        let mut model = Model { knowledge, ..self.without_unknowns(model, target) };
+        result.diagnostics.append(check(&model));
         apply_lints(&model, self.today, &mut result.diagnostics);
         if self.server.kind == ConfigKind::Sentinel {
             let Some(as_server) = self.lower(ConfigKind::Server, target).model else { return };
-            result.known_sentinel =
-                Some(std::mem::replace(&mut model, self.without_unknowns(as_server, target)));
-            // The other rules for users are about keys, which a sentinel does not have.
-            result
-                .diagnostics
-                .append(check_where(&model, |rule| [open_user::RULE, undone_rule::RULE].contains(&rule)));
+            // Only its users mean the same as on a server.
+            let knowledge = Knowledge::of(&[Fact::Users]);
+            let as_server = Model { knowledge, ..self.without_unknowns(as_server, target) };
+            result.known_sentinel = Some(std::mem::replace(&mut model, as_server));
+            result.diagnostics.append(check(&model));
         }
         result.known_config = model.deployments.pop().filter(Deployment::is_server);
     }
 
-    fn can_run(&self, rule: &Rule) -> bool {
-        match rule.needs {
-            Needs::Settings => !self.is_everything_unknown(),
-            // `--version` may mean a distribution's package, which has backported fixes. A sentinel lacks the
-            // vulnerable commands.
-            Needs::Runtime if rule == exposed_version::RULE => {
-                self.server.release.is_some() && self.server.kind != ConfigKind::Sentinel
-            }
-            Needs::Runtime => self.server.runtime.is_some(),
-            Needs::Topology => self.server.runtime.is_some() && rule == unreachable_bind::RULE,
-            Needs::Spec | Needs::Measurements => false,
-        }
+    fn gaps(&self, model: &Model, knowledge: Knowledge, target: &Target) -> BTreeSet<Gap> {
+        // A placeholder is an invalid value too. Those that matter are listed as unknowns, with their reason.
+        let unknown = self.unknown_names(target);
+        let all = model.deployments.iter().flat_map(|deployment| gaps(knowledge, deployment));
+        all.filter(|gap| !matches!(gap, Gap::Setting(name) if unknown.contains(name))).collect()
     }
 
-    fn is_relevant(&self, diagnostic: &Diagnostic, certainty: Certainty) -> bool {
-        if diagnostic.rule == ignored_requirepass::RULE {
-            // The model cannot tell `user` lines, which leave the default user alone, from an ACL file.
-            self.server.declares_default_user() && !self.is_unknown("user")
-        } else if diagnostic.rule == exposed_version::RULE {
-            certainty != Certainty::Substitute
-        } else if diagnostic.rule == clients_locked_out::RULE {
-            // The file may be meant for an old release or a container, where the default does not lock anyone out.
-            !self.server.may_be_outdated || self.server.last_line(&["protected-mode"]).is_some()
-        } else if diagnostic.rule == builtin::IGNORED_DIRECTIVE {
-            (certainty == Certainty::Stated
-                || certainty == Certainty::Assumed
-                    && !self.is_everything_unknown()
-                    && !self.server.may_be_outdated)
-                && diagnostic.span().is_none_or(|span| !STOCK_LINES.contains(&self.sources.line(span)))
-        } else if diagnostic.rule == mute_subscriber::RULE {
-            // It depends on `acl-pubsub-default`, whose default changed in 7.0.
-            certainty == Certainty::Stated
-                && self.server.kind != ConfigKind::Acl
-                && !self.is_unknown("acl-pubsub-default")
-        } else {
-            true
-        }
+    fn is_about_stock_line(&self, diagnostic: &Diagnostic) -> bool {
+        diagnostic.rule.is_lint()
+            && diagnostic.span().is_some_and(|span| STOCK_LINES.contains(&self.sources.line(span)))
     }
 
     /// Moves a finding from a generated key, which has an empty span, to the server's declaration. Returns false if it

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, RuleGroup, Sources, Span};
-use cachewright_lint::rules::{memcached_everywhere, open_memcached, open_udp, unseen_include};
+use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag};
+
 use cachewright_model::spec::Date;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
@@ -43,11 +43,7 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
 }
 
 fn may_allow(rule: &'static Rule) -> bool {
-    // The user has to decide about these, so they stay visible.
-    let is_about_security = matches!(rule.group, RuleGroup::Security | RuleGroup::Acl)
-        || [open_memcached::RULE, open_udp::RULE, memcached_everywhere::RULE, unseen_include::RULE]
-            .contains(&rule);
-    rule.is_lint() && rule.level != Level::Error && !is_about_security
+    rule.is_lint() && rule.level != Level::Error && !rule.has_tag(Tag::Review)
 }
 
 fn allow(draft: &mut SpecDraft, diagnostic: &Diagnostic) {

@@ -63,11 +63,12 @@ fn read_tasks(
                 "shell" => read_command(name, line.map(shell_command).unwrap_or_default(), loader),
                 "command" => {
                     let argv = parameters["argv"].items().iter().filter_map(Yaml::text).cloned();
-                    read_command(
-                        name,
-                        line.and_then(shell::split_words).unwrap_or_else(|| argv.collect()),
-                        loader,
-                    )
+                    let args = match line {
+                        // The shell reader reports an unclosed quote.
+                        Some(line) => shell::split_words(line).unwrap_or_else(|| shell_command(line)),
+                        None => argv.collect(),
+                    };
+                    read_command(name, args, loader)
                 }
                 _ => continue,
             };

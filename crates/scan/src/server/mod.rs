@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
-use cachewright_model::Unknown;
 use cachewright_model::runtime::Runtime;
+use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, Release};
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
@@ -112,14 +112,23 @@ impl ExistingServer {
     /// The server that `--argv` describes.
     pub(crate) fn from_command_line(command: &str, loader: &mut Loader<'_>) -> Self {
         let line = loader.add(Path::new("command line"), command).text;
-        let mut args = shell::split_words(&line).unwrap_or_default();
+        let (mut args, mut unknowns) = (Vec::new(), Vec::new());
+        if let Some(words) = shell::split_words(&line) {
+            args = words;
+        } else {
+            // The program still shows what kind of server it is.
+            args.extend(line.split_whitespace().next().map(|word| line.slice_ref(word)));
+            args.retain(|program| server_binary(program).is_some());
+            let span = line.span().shrink_to_start();
+            unknowns.push(Unknown::new(UnknownScope::AnySetting, span, "its command has an unclosed quote"));
+        }
         if args.first().is_none_or(|first| first.starts_with('-')) {
             args.insert(0, line.with_text("command line"));
         }
         let name = args.first().cloned().unwrap_or_default();
         Self::from_process(
             &name,
-            &Process { args, files: FileSystem::host(line.span()), ..Process::default() },
+            &Process { args, unknowns, files: FileSystem::host(line.span()), ..Process::default() },
             loader,
         )
     }

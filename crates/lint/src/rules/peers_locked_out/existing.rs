@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
-use cachewright_model::peers::{Link, LinkKind, Peer, PeerCredentials, Peers};
+use cachewright_model::Model;
+use cachewright_model::peers::{Link, LinkKind, Peer, PeerCredentials};
 use cachewright_model::users::DEFAULT_USER;
 
 use super::RULE;
@@ -11,9 +12,9 @@ use crate::access::{
     Authentication, authentication, has_invalid_auth_settings, is_passwordless, refuses_other_hosts,
 };
 
-pub(super) fn check(peers: &Peers, diagnostics: &mut Diagnostics) {
+pub(super) fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut links: Vec<Link<'_>> =
-        peers.links().filter(|link| !has_invalid_auth_settings(&link.server.deployment)).collect();
+        model.peers.links().filter(|link| !has_invalid_auth_settings(&link.server.deployment)).collect();
     // A client that fails on several links is reported for the one that it opens first.
     links.sort_by_key(|link| (link.address.is_none(), matches!(link.kind, LinkKind::FutureReplication)));
     let mut reported = BTreeSet::new();

@@ -7,19 +7,19 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Span};
 use cachewright_model::{Deployment, Model, Monitor, Node, Topology};
 
 use crate::access::{
-    Authentication, authentication, default_user, has_invalid_auth_settings, is_non_empty,
-    refuses_other_hosts,
+    Authentication, authentication, default_user, has_invalid_auth_settings, has_invalid_peer_password,
+    is_non_empty, refuses_other_hosts,
 };
 use crate::rule;
 
-rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Topology);
+rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, checks: [existing::check => Links, check_deployments => SharedLogins]);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.has_spec {
-        return existing::check(&model.peers, diagnostics);
-    }
+fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
+        if matches!(deployment.topology, Topology::Standalone)
+            || has_invalid_auth_settings(deployment)
+            || has_invalid_peer_password(deployment)
+        {
             continue;
         }
         diagnostics.extend(check_replicas(deployment));

@@ -233,6 +233,11 @@ fn set_limits(service: &Yaml, container: &mut Container) {
     let replicas = service["deploy"]["replicas"].text().or(service["scale"].text());
     runtime.replicas = parse(replicas, |count| count.parse().ok());
     runtime.read_only_root = service["read_only"].is_true().then_some(service["read_only"].span);
+    let policy = service["deploy"]["restart_policy"]["condition"].text().or(service["restart"].text());
+    let restarts = |policy: &&MappedText| {
+        matches!(policy.as_str(), "always" | "any" | "unless-stopped") || policy.starts_with("on-failure")
+    };
+    runtime.auto_restart = policy.filter(restarts).map(MappedText::span);
 }
 
 fn parse<T>(text: Option<&MappedText>, parser: impl Fn(&str) -> Option<T>) -> Option<Spanned<T>> {

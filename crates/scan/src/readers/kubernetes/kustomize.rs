@@ -66,6 +66,7 @@ struct Patch {
     kind: Option<String>,
     name: Option<String>,
     span: Span,
+    is_unreadable: bool,
     is_reported: Cell<bool>,
 }
 
@@ -103,21 +104,27 @@ impl Kustomization {
         let fields = ["patches", "patchesStrategicMerge", "patchesJson6902"];
         for entry in fields.iter().flat_map(|field| self.yaml[*field].items()) {
             let written = entry.as_str().or(entry["path"].as_str()).or(entry["patch"].as_str());
-            let mut text = written.unwrap_or_default().to_owned();
-            let path = normalize(&self.dir.join(&text));
-            if !text.contains(':') && self.own_files.insert(path.clone()) {
-                text = loader.files.read_as(&path, FileKind::Manifest).unwrap_or_default();
-            }
+            let written = written.unwrap_or_default();
+            let path = normalize(&self.dir.join(written));
+            let text = if !written.contains(':') && self.own_files.insert(path.clone()) {
+                loader.files.read_as(&path, FileKind::Manifest).ok()
+            } else {
+                Some(written.to_owned())
+            };
+            let documents = text.and_then(|text| Yaml::parse(&MappedText::derived(text, entry.span)).ok());
+            let is_unreadable = documents.is_none();
             let patch = |kind: &Yaml, name: &Yaml| Patch {
                 kind: kind.as_str().map(str::to_owned),
                 // The name of a target may be a regular expression.
                 name: name.as_str().filter(|name| !name.contains(['*', '|', '[', '^'])).map(str::to_owned),
                 span: entry.span,
+                is_unreadable,
                 is_reported: Cell::new(false),
             };
-            let documents = Yaml::parse(&MappedText::derived(text, entry.span)).unwrap_or_default();
+            let documents = documents.unwrap_or_default();
             let mut changes = documents.iter().filter(|yaml| yaml["$patch"].is_null() && !is_harmless(yaml));
-            if entry["target"].is_null() {
+            // A patch that cannot be read may change anything in its target. Without a target, that is every resource.
+            if entry["target"].is_null() && !is_unreadable {
                 self.patches.extend(changes.map(|yaml| patch(&yaml["kind"], &yaml["metadata"]["name"])));
             } else if documents.is_empty() || changes.next().is_some() {
                 self.patches.push(patch(&entry["target"]["kind"], &entry["target"]["name"]));
@@ -186,10 +193,15 @@ impl Kustomization {
             patch.kind.as_ref().is_none_or(|kind| *kind == resource.kind)
                 && patch.name.as_ref().is_none_or(|name| name == resource.name.as_str())
         });
-        let first = matching.inspect(|patch| patch.is_reported.set(true)).map(|patch| patch.span).min();
-        let unknown =
-            |scope| Some(Unknown::new(scope, first?, "a Kustomize patch changes it").help(self.help()));
-        [UnknownScope::AnyLine, UnknownScope::Runtime].into_iter().filter_map(unknown).collect()
+        let matching = matching.inspect(|patch| patch.is_reported.set(true));
+        let Some(first) = matching.min_by_key(|patch| patch.span) else { return Vec::new() };
+        let reason = if first.is_unreadable {
+            "cannot read a Kustomize patch that may change it"
+        } else {
+            "a Kustomize patch changes it"
+        };
+        let unknown = |scope| Unknown::new(scope, first.span, reason).help(self.help());
+        [UnknownScope::AnyLine, UnknownScope::Runtime].map(unknown).into()
     }
 
     /// Reports the first change to a server's files, or to what is named like a server and declared elsewhere.
@@ -206,7 +218,7 @@ impl Kustomization {
             |kind: &str| kind.parse::<Workload>().is_ok() || matches!(kind, "ConfigMap" | "Service");
         let patches = self.patches.iter().filter(|patch| {
             !patch.is_reported.get()
-                && is_server(patch.name.as_deref())
+                && (is_server(patch.name.as_deref()) || (patch.is_unreadable && patch.name.is_none()))
                 && patch.kind.as_deref().is_none_or(affects_servers)
         });
         // An override that was applied to a server here has been checked with that server.

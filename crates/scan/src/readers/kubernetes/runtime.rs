@@ -20,10 +20,12 @@ const PROBES: [(&str, ProbeKind); 3] = [
 impl Pod<'_> {
     pub(super) fn runtime(&self, container: &Yaml) -> Runtime {
         let read_only = &container["securityContext"]["readOnlyRootFilesystem"];
+        let restarts = self.spec["restartPolicy"].as_str() != Some("Never");
         Runtime {
             workload: Some(Spanned::new(self.kind, self.workload.yaml["kind"].span)),
             replicas: self.replicas(),
             network: self.network_mode(),
+            auto_restart: restarts.then_some(self.workload.yaml["kind"].span),
             read_only_root: read_only.is_true().then_some(read_only.span),
             ..with_limits(&container["resources"])
         }

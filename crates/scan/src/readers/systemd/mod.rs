@@ -106,7 +106,13 @@ fn load_unit(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> (Unit, 
             }
         }
     }
-    for key in ["ExecStartPre", "EnvironmentFile"] {
+    for line in unit.all("Environment") {
+        if shell::split_words(&line.value).is_none() {
+            let reason = "cannot read these variables: a quote is not closed";
+            unknowns.push(Unknown::new(UnknownScope::AnySetting, line.span, reason));
+        }
+    }
+    for key in ["ExecStartPre", "ExecStartPost", "EnvironmentFile"] {
         if let Some(excess) = unit.all(key).get(MAX_LOOKUPS) {
             let reason = format!("it exceeds cachewright's limit of {MAX_LOOKUPS} `{key}` lines");
             unknowns.push(Unknown::new(UnknownScope::AnyLine, excess.span, reason));
@@ -142,7 +148,15 @@ fn environment(unit: &Unit, unit_path: &Path, loader: &mut Loader<'_>) -> Enviro
 }
 
 fn prepare(process: &mut Process, command: &MappedText, unit_path: &Path, loader: &Loader<'_>) {
-    process.args = command_args(command, &mut process.env).unwrap_or_default();
+    process.args = command_args(command, &mut process.env).unwrap_or_else(|| {
+        let reason = "cannot read this command: it has an unclosed quote, or is too long";
+        let unknown = Unknown::new(UnknownScope::AnyLine, command.span().shrink_to_start(), reason);
+        // `ExecStart` is prepared once for each command that runs before it.
+        if !process.unknowns.contains(&unknown) {
+            process.unknowns.push(unknown);
+        }
+        Vec::new()
+    });
     mount_arguments(process, unit_path, loader);
 }
 

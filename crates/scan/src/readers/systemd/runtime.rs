@@ -33,6 +33,7 @@ impl Unit {
                 .map(|flag| Spanned::new(NetworkMode::Disabled, flag.span)),
             memory_limit: number("MemoryMax").or_else(|| number("MemoryLimit")),
             open_files_limit: number("LimitNOFILE"),
+            auto_restart: self.enabled("Restart").map(|policy| policy.span),
             unit_type: Some(self.unit_type().unwrap_or(Spanned::new(UnitType::Simple, exec_start))),
             ..Runtime::default()
         };

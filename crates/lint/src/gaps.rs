@@ -1,0 +1,62 @@
+//! What keeps rules that apply to a deployment from running. A server is fully checked if there is nothing.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Fact, Rule};
+use cachewright_model::{Deployment, Knowledge};
+use cachewright_servers::catalog::{memcached, sentinel};
+
+/// Something that a rule needs, and that is in the input but could not be read or has an error.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Gap {
+    Fact(Fact),
+    /// A setting of the catalog, by its canonical name.
+    Setting(String),
+}
+
+impl Gap {
+    pub fn name(&self) -> &str {
+        match self {
+            Gap::Fact(fact) => fact.name(),
+            Gap::Setting(name) => name,
+        }
+    }
+}
+
+/// The gaps of one deployment of a model with this knowledge.
+pub fn gaps(knowledge: Knowledge, deployment: &Deployment) -> BTreeSet<Gap> {
+    let mut knowledge = knowledge.on(deployment.platform());
+    let has_no_settings = deployment.spec_partially_parsed || deployment.has_invalid(&["config", "profiles"]);
+    let has_invalid_user = deployment.users.iter().any(|user| !user.rules_valid);
+    let has_errors = [
+        (Fact::Settings, has_no_settings),
+        (Fact::Users, has_invalid_user || deployment.has_invalid(&["users"])),
+        (Fact::SharedLogins, deployment.has_invalid(&["replication", "observer", "auth"])),
+        (Fact::Replicas, !deployment.all_nodes_resolved || deployment.has_invalid(&["replicas"])),
+        (Fact::Intent, deployment.has_invalid(&["survives"])),
+    ];
+    for (fact, has_error) in has_errors {
+        if has_error && knowledge.known.has(fact) {
+            knowledge.add_unreadable(fact);
+        }
+    }
+
+    let mut gaps = BTreeSet::new();
+    let shown = knowledge.known.with(knowledge.unreadable);
+    for needs in Rule::offline().flat_map(|rule| rule.needs).filter(|needs| shown.includes(**needs)) {
+        gaps.extend(needs.without(knowledge.known).iter().map(Gap::Fact));
+    }
+    if !has_no_settings {
+        let names = deployment.invalid_settings.iter().chain(&deployment.misread_options);
+        gaps.extend(names.filter(|name| is_setting(deployment, name)).cloned().map(Gap::Setting));
+    }
+    gaps
+}
+
+/// No rule reads a name that the catalog lacks, and it may be a password in the wrong place.
+fn is_setting(deployment: &Deployment, name: &str) -> bool {
+    if deployment.is_memcached() {
+        return memcached::option(name).is_some();
+    }
+    deployment.lookup_directive(name).is_some() || sentinel::directive(deployment.target, name).is_some()
+}

@@ -1,0 +1,57 @@
+//! Which facts the files of one existing server show.
+
+use cachewright_diagnostic::Fact;
+use cachewright_model::runtime::Runtime;
+use cachewright_model::{Knowledge, UnknownScope};
+
+use super::release::{Certainty, ReleaseChoice};
+use super::server::ServerCheck;
+use crate::ConfigKind;
+
+impl ServerCheck<'_> {
+    pub(super) fn knowledge(&self, choice: ReleaseChoice) -> Knowledge {
+        let server = self.server;
+        let is_stated = choice.certainty == Certainty::Stated;
+        // A file that a directory walk found may be meant for an old release or for a container.
+        let is_current = choice.certainty == Certainty::Assumed
+            && !server.may_be_outdated
+            && !self.is_everything_unknown();
+        let has_line = |name| server.last_line(&[name]).is_some();
+        let is_hidden = self.is_everything_unknown();
+
+        // Each fact, whether this input has it, and whether it is hidden by something that we could not follow.
+        let facts = [
+            (Fact::Lines, true, false),
+            (Fact::SelfManaged, true, false),
+            (Fact::Settings, true, is_hidden),
+            (Fact::Users, true, is_hidden),
+            (Fact::DefaultUserRules, server.declares_default_user(), self.is_unknown("user")),
+            (
+                Fact::ChannelDefault,
+                server.kind == ConfigKind::Server && (is_stated || has_line("acl-pubsub-default")),
+                self.is_unknown("acl-pubsub-default"),
+            ),
+            (Fact::ProtectedMode, !server.may_be_outdated || has_line("protected-mode"), is_hidden),
+            (Fact::Version, is_stated || is_current, false),
+            // Only an image tag counts: `--version` may mean a distribution's package.
+            (Fact::Release, server.release.is_some(), false),
+            (Fact::Runtime, server.runtime.is_some(), false),
+            (Fact::HostNetwork, !server.runtime.as_ref().is_some_and(Runtime::is_container), false),
+        ];
+        let mut knowledge = Knowledge::default();
+        for (fact, is_present, is_unreadable) in facts {
+            if is_present && is_unreadable {
+                knowledge.add_unreadable(fact);
+            } else if is_present {
+                knowledge.add(fact);
+            }
+        }
+        if !is_stated && self.has_unknown(&UnknownScope::Version) && !knowledge.known.has(Fact::Version) {
+            knowledge.add_unreadable(Fact::Version);
+        }
+        if choice.certainty == Certainty::Substitute {
+            knowledge.substituted_release = server.release.map(|tag| tag.value);
+        }
+        knowledge
+    }
+}

@@ -1,0 +1,258 @@
+//! "Fully checked" means that every rule that applies has run, and one finding never hides an unrelated one.
+//!
+//! Both laws compare the findings of an input with those of a slightly changed copy.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use cachewright_diagnostic::Rule;
+use cachewright_lint::example::{EXAMPLE_DAY, Example};
+use cachewright_scan::check::{CheckOptions, CheckRun, check_inputs};
+use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
+use cachewright_scan::input::check_command;
+use cachewright_servers::catalog::{Engine, Release, directive, memcached};
+use cachewright_test_servers::corpus::Corpus;
+use cachewright_test_servers::corpus_tests;
+use cachewright_test_servers::files::temp_dir_with;
+use cachewright_test_servers::sampling::is_sampled;
+
+use super::inputs::{Input, corpus_files, existing_files, specs};
+use super::{Exception, assert_law};
+
+/// What `check` reports about an input.
+struct Verdict {
+    rules: BTreeSet<&'static str>,
+    /// The first word of the text that each finding points at.
+    subjects: BTreeSet<String>,
+    /// The tables of a spec's deployments, such as `redis.sessions`.
+    tables: Vec<String>,
+    is_fully_checked: bool,
+}
+
+impl Verdict {
+    /// Checks the first file.
+    fn of(files: &[(&str, &str)]) -> Self {
+        let dir = temp_dir_with(files);
+        let paths = [dir.path().join(files[0].0)];
+        let reader = ConfinedReader::for_inputs(&paths, AccessPolicy::Repository { allowed: &[] });
+        Verdict::new(&check_inputs(&reader, &paths, &options()))
+    }
+
+    fn new(run: &CheckRun) -> Self {
+        let (mut rules, mut subjects, mut tables) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for (_, compiled) in run.results() {
+            for finding in compiled.diagnostics.iter() {
+                rules.insert(finding.rule.name);
+                let text = finding.span().map_or("", |span| compiled.sources.slice(span));
+                subjects.extend(text.split_whitespace().next().map(str::to_owned));
+            }
+            let deployments = compiled.model.iter().flat_map(|model| &model.deployments);
+            for deployment in deployments.filter(|deployment| !deployment.is_sentinel()) {
+                tables.push(format!("{}.\"{}\"", deployment.target.engine.name(), deployment.name.value));
+            }
+        }
+        let servers = run.servers();
+        let is_fully_checked =
+            !servers.is_empty() && servers.iter().all(|server| <&str>::from(server.coverage) == "full");
+        Verdict { rules, subjects, tables, is_fully_checked }
+    }
+
+    /// The rules that `changed` no longer reports.
+    fn lost_in(&self, changed: &Verdict, change: &str) -> Vec<String> {
+        self.rules.difference(&changed.rules).map(|rule| format!("{rule} is lost with {change:?}")).collect()
+    }
+
+    /// The same, unless `changed` admits that it is not fully checked.
+    fn silently_lost_in(&self, changed: &Verdict, change: &str) -> Vec<String> {
+        if changed.is_fully_checked { self.lost_in(changed, change) } else { Vec::new() }
+    }
+}
+
+/// With a version, an error does not make `check` try all others.
+fn options() -> CheckOptions<'static> {
+    let release: Release = "8.2".parse().unwrap();
+    CheckOptions {
+        release: Some(release),
+        excludes: Excludes::default(),
+        allowed_rules: &[],
+        today: EXAMPLE_DAY,
+    }
+}
+
+/// A setting that no rule reads, a misspelled one, and one that does not exist.
+const UNRELATED_MISTAKES: [(&str, &str); 3] =
+    [("acllog-max-len", "many"), ("lazyfree-lazy-evictoin", "yes"), ("frobnicate", "1")];
+/// The same for memcached, after an option that it ignores.
+const UNRELATED_OPTIONS: [(&str, &str); 3] =
+    [("modern", "true"), ("max-reqs-per-event", "0"), ("frobnicate", "1")];
+
+/// The specs that fit into one file: the failing examples on the rules' pages, and the usual inputs.
+fn single_file_specs() -> Vec<Input> {
+    let mut inputs = specs();
+    for rule in Rule::offline() {
+        let example = Example::failing(rule);
+        if example.is_spec() && example.layers.is_empty() {
+            inputs.push(Input::generated(format!("rules/{}", rule.name), "spec.toml", &example.spec));
+        }
+    }
+    inputs.retain(|input| !text(input).contains("extends"));
+    inputs
+        .into_iter()
+        .enumerate()
+        .filter(|(number, _)| is_sampled(*number, 3, 0))
+        .map(|(_, input)| input)
+        .collect()
+}
+
+fn text(input: &Input) -> String {
+    String::from_utf8_lossy(&fs::read(&input.path).unwrap()).into_owned()
+}
+
+fn with_layer(input: &Input, layer: &str) -> Verdict {
+    let layer = format!("format = 1\nextends = [\"base.toml\"]\n{layer}");
+    Verdict::of(&[("spec.toml", &layer), ("base.toml", &text(input))])
+}
+
+/// Whether a word names a setting of some server.
+fn is_setting(word: &str) -> bool {
+    directive(Engine::Redis, word).is_some() || memcached::option(word).is_some()
+}
+
+#[test]
+fn the_laws_hold_for_specs() {
+    let exceptions = [Exception {
+        input: "rules/unused-lint-level",
+        why: "after an error, a level may be unused only because its rule could not run",
+    }];
+    assert_law(&single_file_specs(), &exceptions, |input| {
+        let before = with_layer(input, "");
+        if before.rules.is_empty() {
+            return Vec::new();
+        }
+        let layer = |lines: &dyn Fn(&str) -> String| -> String {
+            before.tables.iter().map(|table| format!("[{table}.config]\n{}", lines(table))).collect()
+        };
+        let unrelated = layer(&|table| {
+            if table.starts_with("memcached") {
+                UNRELATED_OPTIONS.map(|(name, value)| format!("{name} = {value}\n")).concat()
+            } else {
+                UNRELATED_MISTAKES.map(|(name, value)| format!("{name} = \"{value}\"\n")).concat()
+            }
+        });
+        let mut violations = before.lost_in(&with_layer(input, &unrelated), &unrelated);
+        for name in before.subjects.iter().filter(|name| is_setting(name)) {
+            let invalid = layer(&|_| format!("{name} = [[true]]\n"));
+            violations.extend(before.silently_lost_in(&with_layer(input, &invalid), &invalid));
+        }
+        violations
+    });
+}
+
+fn conf_violations(input: &Input) -> Vec<String> {
+    let with_lines = |lines: &str| Verdict::of(&[("redis.conf", &format!("{}\n{lines}", text(input)))]);
+    let before = with_lines("");
+    if before.rules.is_empty() {
+        return Vec::new();
+    }
+    let unrelated = UNRELATED_MISTAKES.map(|(name, value)| format!("{name} {value}\n")).concat();
+    let mut violations = before.lost_in(&with_lines(&unrelated), &unrelated);
+    for name in before.subjects.iter().filter(|name| is_setting(name)) {
+        let unknown = format!("{name} ${{VALUE}}\n");
+        violations.extend(before.silently_lost_in(&with_lines(&unknown), &unknown));
+    }
+    violations
+}
+
+#[test]
+fn the_laws_hold_for_configuration_files() {
+    let mut inputs = existing_files();
+    inputs
+        .retain(|input| input.path.extension() == Some("conf".as_ref()) && !input.name.contains("memcached"));
+    assert_law(&inputs, &[], conf_violations);
+}
+
+fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
+    assert_law(&corpus_files(corpus, &["redis", "sentinel"]), &[], conf_violations);
+}
+
+corpus_tests!(the_laws_hold_for_the_corpus);
+
+/// One server with these arguments, in each kind of input that has a command line.
+fn verdicts(program: &str, args: &str) -> Vec<(&'static str, Verdict)> {
+    let image = if program == "memcached" { "memcached:1.6" } else { "redis:8.8" };
+    let list: Vec<String> = args.split(' ').map(|arg| format!("'{arg}'")).collect();
+    let list = list.join(", ");
+    let files = [
+        ("compose.yaml", format!("services:\n  kv: {{image: {image}, command: [{list}], mem_limit: 1g}}\n")),
+        (
+            "pod.yaml",
+            format!(
+                "apiVersion: v1\nkind: Pod\nmetadata: {{name: kv}}\nspec:\n  containers:\n    \
+                 - {{name: kv, image: {image}, args: [{list}], resources: {{limits: {{memory: 1Gi}}}}}}\n"
+            ),
+        ),
+        ("kv.service", format!("[Service]\nExecStart=/usr/bin/{program} {args}\nMemoryMax=1G\n")),
+    ];
+    files.iter().map(|(name, text)| (*name, Verdict::of(&[(name, text)]))).collect()
+}
+
+#[test]
+fn a_fault_is_found_in_every_input_and_beside_any_other() {
+    let mistakes = UNRELATED_MISTAKES.map(|(name, value)| format!("--{name} {value}")).join(" ");
+    let mut failures = Vec::new();
+    // The last value of each is the one that the rule reads.
+    for (program, rule, args) in [
+        ("redis-server", "memory-overcommitted", "--maxmemory 8gb"),
+        ("redis-server", "low-hz", "--maxmemory 100mb --hz 1"),
+        ("redis-server", "setting-without-effect", "--maxmemory 100mb --lfu-log-factor 3"),
+        ("redis-server", "unlimited-memory", "--maxmemory 0"),
+        ("redis-server", "min-replicas-off", "--min-replicas-to-write 1 --min-replicas-max-lag 0"),
+        ("memcached", "memory-overcommitted", "-m 8192"),
+        ("memcached", "no-free-connection", "-c 10"),
+    ] {
+        let unrelated = if program == "memcached" { "-o modern -R 0" } else { &mistakes };
+        let (without_value, _) = args.rsplit_once(' ').unwrap();
+        let beside = verdicts(program, &format!("{args} {unrelated}"));
+        let invalid = verdicts(program, &format!("{without_value} many"));
+        for (((file, before), (_, beside)), (_, invalid)) in
+            verdicts(program, args).iter().zip(beside).zip(invalid)
+        {
+            let mut violations = before.lost_in(&beside, unrelated);
+            violations.extend(before.silently_lost_in(&invalid, "many"));
+            if !before.rules.contains(rule) || !before.is_fully_checked {
+                violations.push(format!("{rule} is not found, or the server is not fully checked"));
+            }
+            failures.extend(violations.iter().map(|violation| format!("{file}, {args}: {violation}")));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn what_a_reader_cannot_parse_is_not_fully_checked() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: kv}\nspec: {containers: [{name: kv, image: redis:8.8}]}\n";
+    let kustomized = |patch: &str| {
+        let kustomization = format!("resources: [pod.yaml]\npatches: [{patch}]\n");
+        Verdict::of(&[("pod.yaml", pod), ("kustomization.yaml", &kustomization)])
+    };
+    assert!(kustomized("").is_fully_checked);
+    for patch in ["{path: missing.yaml}", "{patch: 'kind: [Pod'}"] {
+        assert!(!kustomized(patch).is_fully_checked, "{patch}");
+    }
+
+    let unit = |line: &str| {
+        Verdict::of(&[(
+            "redis.service",
+            &format!("[Service]\n{line}\nExecStart=/usr/bin/redis-server --hz 10\n"),
+        )])
+    };
+    assert!(unit("ExecStartPre=/bin/true").is_fully_checked);
+    for line in ["ExecStartPre=/bin/sh -c 'true", "ExecStartPost=/bin/sh -c 'true", "Environment='A=1"] {
+        assert!(!unit(line).is_fully_checked, "{line}");
+    }
+
+    let policy = AccessPolicy::Repository { allowed: &[] };
+    let checked = check_command("redis-server --hz 1 --logfile 'a", policy, None, EXAMPLE_DAY);
+    assert!(!checked.servers[0].gaps.is_empty());
+    assert!(checked.diagnostics.iter().any(|finding| finding.rule.name == "partly-checked"));
+}
