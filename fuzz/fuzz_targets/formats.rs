@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use cachewright_live::cluster_nodes;
+use cachewright_live::ClusterNodes;
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::argv::read_sub_options;
 use cachewright_servers::text::env_file::EnvFile;
@@ -13,5 +13,5 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     assert_eq!(MemcachedConfFile::parse(bytes).to_bytes(), bytes);
     assert_eq!(EnvFile::parse(bytes).to_bytes(), bytes);
     read_sub_options(bytes);
-    cluster_nodes(&String::from_utf8_lossy(bytes));
+    ClusterNodes::parse(&String::from_utf8_lossy(bytes));
 });

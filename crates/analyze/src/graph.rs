@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape;
 use cachewright_diagnostic::output::table::{truncate, truncate_middle};
-use cachewright_live::cluster_nodes;
-use cachewright_model::{AnyNode, HostId, Model, NodeKind, Slots};
+use cachewright_live::{ClusterNodes, Observed};
+use cachewright_model::{AnyNode, HostId, Model, NodeKind};
 use cachewright_render::environment;
 use minijinja::value::Serde;
 use serde::Serialize;
 
 use crate::report::priority_label;
-use crate::{Analysis, LiveRole, NodeAnalysis};
+use crate::{Analysis, NodeAnalysis};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum GraphFormat {
@@ -49,7 +49,9 @@ struct GraphNode {
     deployment: String,
     shard: Option<u16>,
     port: u16,
-    role: LiveRole,
+    role: &'static str,
+    #[serde(skip)]
+    is_primary: bool,
     /// The hash slots of a cluster primary, or the deployments that a sentinel monitors.
     detail: String,
     /// `healthy`, `warning`, `critical`, or empty if it was not queried.
@@ -102,8 +104,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
         }
         let names: Vec<&str> =
             model.monitored_deployments(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
-        let is_monitored =
-            |node: &GraphNode| node.role == LiveRole::Primary && names.contains(&node.deployment.as_str());
+        let is_monitored = |node: &GraphNode| node.is_primary && names.contains(&node.deployment.as_str());
         nodes[index].watches = (0..nodes.len()).filter(|other| is_monitored(&nodes[*other])).collect();
         nodes[index].detail = format!("watches {}", names.join(", "));
     }
@@ -132,13 +133,14 @@ fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
     let deployment = node.deployment;
     match deployment.kind {
         NodeKind::Server => {}
-        NodeKind::Sentinel => return GraphNode { role: LiveRole::Sentinel, ..base },
-        NodeKind::Memcached => return GraphNode { role: LiveRole::Memcached, ..base },
+        NodeKind::Sentinel => return GraphNode { role: "sentinel", ..base },
+        NodeKind::Memcached => return GraphNode { role: "memcached", ..base },
     }
     let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
     let (primary, shard) = deployment.topology.primary_and_shard(position);
     GraphNode {
-        role: if primary == position { LiveRole::Primary } else { LiveRole::Replica },
+        role: if primary == position { "primary" } else { "replica" },
+        is_primary: primary == position,
         follows: (primary != position).then(|| index - position + primary),
         shard: shard.map(|shard| shard.id.0),
         detail: match shard {
@@ -151,8 +153,9 @@ fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
 
 /// Overrides the declared role and slots with the live ones, and sets the health.
 fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
-    node.role = analysis.node.role();
-    node.follows = all.iter().position(|other| analysis.node.replicates_from(other.node));
+    (node.role, node.is_primary) = (analysis.node.role_name(), analysis.node.is_primary());
+    node.follows =
+        analysis.primary.and_then(|primary| all.iter().position(|other| std::ptr::eq(other.node, primary)));
     (node.health, node.problem) = match (analysis.worst_problem(), analysis.node.error()) {
         (Some(problem), _) => (priority_label(problem.rule, problem.level), problem.rule.name),
         (None, Some(error)) => {
@@ -161,9 +164,9 @@ fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&N
         (None, None) if analysis.node.is_fully_checked() => ("healthy", ""),
         (None, None) => ("warning", "not fully checked"),
     };
-    let cluster =
-        analysis.node.server().and_then(|state| cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?));
-    let myself =
-        cluster.into_iter().flatten().find(|other| other.has_flag("myself") && !other.slots.is_empty());
-    node.detail = myself.map(|myself| format!("slots {}", Slots(myself.slots))).unwrap_or_default();
+    let myself = analysis.node.observed().and_then(Observed::cluster_nodes).map(ClusterNodes::myself);
+    node.detail = match myself {
+        Some(myself) if !myself.slots.0.is_empty() => format!("slots {}", myself.slots),
+        _ => String::new(),
+    };
 }

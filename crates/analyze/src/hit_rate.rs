@@ -3,7 +3,7 @@
 use cachewright_live::{KeySample, SampledKey};
 
 use super::metrics::{MIN_READS, Metrics};
-use super::node::{LiveRole, MeasuredNode, number, subfield};
+use super::node::{MeasuredNode, number};
 use super::replay::{EvictionPolicy, replay};
 
 /// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Errors grow with
@@ -120,7 +120,7 @@ pub enum PredictionError {
 
 /// The prediction for the primaries among some nodes, or why none is possible.
 pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, PredictionError>> {
-    let primaries = nodes.iter().filter(|node| node.role() == LiveRole::Primary);
+    let primaries = nodes.iter().filter(|node| node.is_primary());
     let predictions: Vec<_> =
         primaries.map(|node| LruCache::new(node).map(|cache| cache.predict())).collect();
     let Some(reason) = predictions.iter().find_map(|prediction| prediction.as_ref().err()) else {
@@ -165,7 +165,7 @@ impl<'s> LruCache<'s> {
     /// The cache of a node, or why the method does not apply to it.
     fn new(node: &'s MeasuredNode<'_>) -> Result<Self, PredictionError> {
         let require = |condition: bool, reason| if condition { Ok(()) } else { Err(reason) };
-        let metrics = Metrics::new(node, &[]);
+        let metrics = Metrics::new(node, &super::MeasuredSet::new(&[]));
         let (evicted, expired) =
             (metrics.evictions_per_second.unwrap_or(0.0), metrics.expirations_per_second.unwrap_or(0.0));
         require(evicted > 0.0, PredictionError::NoEvictions)?;
@@ -177,7 +177,7 @@ impl<'s> LruCache<'s> {
             PredictionError::KeysWithoutTtl,
         )?;
         let keys_in_db0 =
-            node.info_field("db0").and_then(|line| subfield::<f64>(line, "keys")).unwrap_or(0.0);
+            node.databases().iter().find(|database| database.0 == 0).map_or(0.0, |database| database.1);
         require(keys_in_db0 >= MIN_REPRESENTED_FRACTION * keys, PredictionError::OtherDatabases)?;
         let (hits, misses) = metrics.recent_hits_and_misses.unwrap_or_default();
         require(hits + misses >= MIN_READS, PredictionError::TooFewReads)?;

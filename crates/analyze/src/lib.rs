@@ -45,6 +45,7 @@ mod replay;
 pub mod report;
 mod rules;
 pub mod sampling;
+mod set;
 mod suggestions;
 mod usage;
 
@@ -57,10 +58,10 @@ use cachewright_model::spec::Date;
 pub use self::hit_rate::PredictionError;
 pub(crate) use self::hit_rate::{HitRateEstimate, Prediction};
 pub(crate) use self::metrics::Metrics;
-pub(crate) use self::node::LiveRole;
 pub use self::node::MeasuredNode;
 use self::rules::NodeCheck;
 pub(crate) use self::rules::{category, is_problem};
+pub(crate) use self::set::MeasuredSet;
 pub(crate) use self::usage::{KeyCounter, KeyUsage, MIN_KEYS_OF_PATTERN, UsageRow};
 
 /// The results for a deployment, a sentinel set, or a server without a spec.
@@ -88,6 +89,8 @@ impl Analysis<'_> {
 #[derive(Debug)]
 pub struct NodeAnalysis<'a> {
     pub node: &'a MeasuredNode<'a>,
+    /// The node from which it gets its writes, if it is a connected replica.
+    primary: Option<&'a MeasuredNode<'a>>,
     pub metrics: Metrics,
     /// The rules that ran, with their levels after `[lints]`.
     pub rules: Vec<(&'static Rule, Level)>,
@@ -96,12 +99,7 @@ pub struct NodeAnalysis<'a> {
 }
 
 impl<'a> NodeAnalysis<'a> {
-    fn new(
-        node: &'a MeasuredNode<'a>,
-        peers: &[MeasuredNode<'_>],
-        model: Option<&Model>,
-        today: Date,
-    ) -> Self {
+    fn new(node: &'a MeasuredNode<'a>, set: &MeasuredSet<'a>, model: Option<&Model>, today: Date) -> Self {
         let (mut rules, mut diagnostics) = (Vec::new(), node.config_findings.clone());
         for check in inventory::iter::<NodeCheck> {
             let level = match model.zip(node.spec_node) {
@@ -110,11 +108,17 @@ impl<'a> NodeAnalysis<'a> {
             };
             let Some(level) = level else { continue };
             rules.push((check.rule, level));
-            diagnostics.extend((check.run)(node, peers).map(|diagnostic| Diagnostic { level, ..diagnostic }));
+            diagnostics.extend((check.run)(node, set).map(|diagnostic| Diagnostic { level, ..diagnostic }));
         }
         rules.sort_unstable();
         diagnostics.sort_by_key(|diagnostic| (diagnostic.level, diagnostic.rule));
-        NodeAnalysis { node, metrics: Metrics::new(node, peers), rules, diagnostics }
+        NodeAnalysis {
+            node,
+            primary: set.primary_of(node),
+            metrics: Metrics::new(node, set),
+            rules,
+            diagnostics,
+        }
     }
 
     /// Drops these rules and their findings, as if `[lints]` allowed them.
@@ -140,8 +144,9 @@ pub fn analyze<'a>(
     let keyspaces = sizings.iter().flatten().flat_map(|sizing| &sizing.keyspaces);
     let declared: Vec<_> = keyspaces.map(|size| (size.keyspace.name.as_str(), size.total())).collect();
     let analysis = |group: &'a [MeasuredNode<'a>]| {
+        let set = MeasuredSet::new(group);
         let mut nodes: Vec<_> =
-            group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
+            group.iter().map(|node| NodeAnalysis::new(node, &set, model, today)).collect();
         if let Some(model) = model {
             suggestions::withhold_conflicting(&mut nodes, model, today);
         }

@@ -6,15 +6,17 @@ use std::time::{Duration, Instant};
 
 use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_live::{
-    ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource, Reading,
-    SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, start_hot_key_tracking,
+    ConnectOptions, ConnectionDetails, Error, FleetAccess, KnownAddresses, LoginSource, NodeState,
+    PasswordSource, Reading, SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently,
+    start_hot_key_tracking,
 };
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Keyspace, Model};
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::{Stack, server_from_state};
 
-use crate::{KeyCounter, LiveRole, MeasuredNode, sampling};
+use crate::set::synced_replicas;
+use crate::{KeyCounter, MeasuredNode, sampling};
 
 /// About a fifth of the rate of an unlimited scan over loopback.
 pub const DEFAULT_KEYS_PER_SECOND: u32 = 20_000;
@@ -27,6 +29,7 @@ pub struct Endpoint<'m> {
     pub spec_node: Option<AnyNode<'m>>,
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection_details: ConnectionDetails,
+    pub addresses: KnownAddresses,
     pub connect_options: Result<ConnectOptions, Error>,
 }
 
@@ -43,6 +46,10 @@ impl Endpoint<'_> {
                 address_override: None,
                 login: Some(LoginSource { user, password: PasswordSource::Override }),
                 tls_cli_args: Vec::new(),
+            },
+            addresses: KnownAddresses {
+                hosts: vec![server.address.host.clone()],
+                ports: vec![server.address.port],
             },
             connect_options: Ok(server),
         }
@@ -62,6 +69,7 @@ pub fn endpoints<'m>(model: &'m Model, nodes: &[AnyNode<'m>], access: &FleetAcce
                     Vec::new()
                 },
                 connection_details: ConnectionDetails::new(model, node, access),
+                addresses: KnownAddresses::from_spec(model, node),
                 connect_options: server,
             }
         });
@@ -93,6 +101,7 @@ pub fn measure<'m>(
             name: endpoint.name.clone(),
             spec_node: endpoint.spec_node,
             connection: endpoint.connection_details.clone(),
+            addresses: endpoint.addresses.clone(),
             last_reading: first.clone(),
             first_reading: first,
             now: time::OffsetDateTime::now_utc(),
@@ -107,9 +116,8 @@ pub fn measure<'m>(
     let mut measurement =
         Measurement { endpoints, options, nodes: nodes.collect(), failed_at: vec![None; endpoints.len()] };
 
-    let tracks_hot_keys = |node: &MeasuredNode<'_>| {
-        options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
-    };
+    let tracks_hot_keys =
+        |node: &MeasuredNode<'_>| options.hot_keys && node.is_primary() && node.hot_keys.is_ok();
     for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
         start_hot_key_tracking(server, options.duration, timeouts).await
     }) {
@@ -165,6 +173,7 @@ pub fn scan_all<'m>(
 ) {
     let selected: Vec<usize> =
         (0..nodes.len()).filter(|index| sampling::represents_its_keys(&nodes[*index], nodes)).collect();
+    let replicas = synced_replicas(nodes);
     let results = run_concurrently(selected.iter(), options.concurrency, async |&index| {
         let node = &nodes[index];
         let databases: Vec<u32> = node.databases().iter().map(|database| database.0).collect();
@@ -180,7 +189,7 @@ pub fn scan_all<'m>(
                 .await?;
             Ok(counter.finish(node, true))
         };
-        read_keys(endpoints, nodes, index, true, scan).await
+        read_keys(endpoints, nodes, index, replicas[index], scan).await
     });
     for (index, result) in selected.into_iter().zip(results) {
         let node = &mut nodes[index];
@@ -191,19 +200,18 @@ pub fn scan_all<'m>(
     }
 }
 
-/// Reads the keys of `nodes[index]`. With `prefers_replica` it tries a replica first, to take load off the primary.
+/// Reads the keys of `nodes[index]`. It tries the node with the index `replica` first, to take load off the primary.
 async fn read_keys<T>(
     endpoints: &[Endpoint<'_>],
     nodes: &[MeasuredNode<'_>],
     index: usize,
-    prefers_replica: bool,
+    replica: Option<usize>,
     read: impl AsyncFn(&ConnectOptions, &ServerState) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let read_from = async |index: usize| {
         read(&endpoints[index].connect_options.clone()?, nodes[index].server().ok_or(Error::Timeout)?).await
     };
-    if prefers_replica
-        && let Some(replica) = nodes.iter().position(|node| node.replicates_from(&nodes[index]))
+    if let Some(replica) = replica
         && let Ok(result) = read_from(replica).await
     {
         return Ok(result);
@@ -276,12 +284,14 @@ impl<'m> Measurement<'_, 'm> {
                 && self.failed_at[*index].is_none_or(|time| time.elapsed() >= interval)
         };
         let due: Vec<usize> = (0..nodes.len()).filter(is_due).collect();
+        let replicas = synced_replicas(nodes);
         let taken = run_concurrently(due.iter(), self.options.concurrency, async |&index| {
             let previous = nodes[index].samples.iter().flatten().last();
             let sample = async |server: &ConnectOptions, state: &ServerState| {
                 cachewright_live::sample(server, state, previous, self.options.timeouts).await
             };
-            read_keys(self.endpoints, nodes, index, !sampling::needs_ages(&nodes[index]), sample).await
+            let replica = if sampling::needs_ages(&nodes[index]) { None } else { replicas[index] };
+            read_keys(self.endpoints, nodes, index, replica, sample).await
         });
         for (index, sample) in due.into_iter().zip(taken) {
             match (&mut self.nodes[index].samples, sample) {

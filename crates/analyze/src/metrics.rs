@@ -1,7 +1,7 @@
 //! The metrics of a node or a deployment.
 
-use super::NodeAnalysis;
-use super::node::{LiveRole, MeasuredNode, commands_processed, hits, misses};
+use super::node::{MeasuredNode, commands_processed, hits, misses};
+use super::{MeasuredSet, NodeAnalysis};
 
 /// With fewer reads between two readings, their hit rate is mostly noise.
 pub(super) const MIN_READS: f64 = 1000.0;
@@ -31,8 +31,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    pub(super) fn new(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Self {
-        let has_keys = node.role() != LiveRole::Sentinel;
+    pub(super) fn new(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Self {
+        let has_keys = !node.is_sentinel();
         // memcached finds expired items when they are read, reused or crawled.
         let reclaimed =
             ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate_per_second(name));
@@ -58,24 +58,19 @@ impl Metrics {
             clients: node.clients(),
             blocked_clients: node.info_number("blocked_clients"),
             max_clients: node.max_clients(),
-            replication_lag_seconds: lag(node, group),
+            replication_lag_seconds: lag(node, set),
         }
     }
 
     /// Sums the metrics of the nodes that answered. Replicas duplicate their primary's data, so they are left out of
     /// memory, evictions and expirations, unless only replicas answered.
     pub(super) fn total(nodes: &[NodeAnalysis<'_>]) -> Self {
-        let metrics_excluding = |roles: &[LiveRole]| -> Vec<Metrics> {
-            nodes
-                .iter()
-                .filter(|analysis| !roles.contains(&analysis.node.role()))
-                .map(|analysis| analysis.metrics)
-                .collect()
-        };
-        let (all, data_nodes) = (
-            metrics_excluding(&[LiveRole::Unknown]),
-            metrics_excluding(&[LiveRole::Unknown, LiveRole::Replica]),
-        );
+        let answered = || nodes.iter().filter(|analysis| analysis.node.error().is_none());
+        let all: Vec<Metrics> = answered().map(|analysis| analysis.metrics).collect();
+        let data_nodes: Vec<Metrics> = answered()
+            .filter(|analysis| !analysis.node.is_replica())
+            .map(|analysis| analysis.metrics)
+            .collect();
         let data_nodes = if data_nodes.is_empty() { &all } else { &data_nodes };
         let sum = |nodes: &[Metrics], metric: fn(&Metrics) -> Option<f64>| {
             nodes.iter().map(metric).reduce(|a, b| Some(a? + b?)).flatten()
@@ -116,13 +111,11 @@ impl Metrics {
     }
 }
 
-fn lag(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Option<f64> {
-    let Some(primary) = group.iter().find(|other| node.replicates_from(other)) else {
-        return node.replicas().map(|(.., lag)| lag).reduce(f64::max);
-    };
-    let address = &node.connection.address;
-    primary
-        .replicas()
-        .find(|(host, port, _)| *host == address.host && *port == address.port)
-        .map(|(.., lag)| lag)
+fn lag(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<f64> {
+    match set.primary_of(node) {
+        Some(primary) => {
+            primary.lag_seconds(set.observed.listing(&node.name).filter(|entry| entry.is_online)?)
+        }
+        None => node.online_replicas().filter_map(|replica| node.lag_seconds(replica)).reduce(f64::max),
+    }
 }

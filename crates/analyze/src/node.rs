@@ -2,8 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
 use cachewright_live::{
-    ConnectionDetails, Error, KeySample, NodeState, Reading, RequestError, SampledKey, SentinelState,
-    ServerState,
+    ConnectionDetails, Error, KeySample, KnownAddresses, ListedReplica, Monitored, NodeState, Observed,
+    Reading, RequestError, SampledKey, ServerState,
 };
 use cachewright_model::{AnyNode, Deployment, Keyspace};
 use time::OffsetDateTime;
@@ -26,6 +26,7 @@ pub struct MeasuredNode<'m> {
     /// The keyspaces of its deployment.
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection: ConnectionDetails,
+    pub addresses: KnownAddresses,
     pub first_reading: Reading,
     pub last_reading: Reading,
     /// The date and time of the readings.
@@ -42,33 +43,41 @@ pub struct MeasuredNode<'m> {
     pub hot_keys: Result<Vec<(String, f64)>, Error>,
 }
 
-/// The role that a node reports, which may differ from the spec.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::Display, serde::Serialize)]
-#[strum(serialize_all = "lowercase")]
-#[serde(rename_all = "lowercase")]
-pub enum LiveRole {
-    Primary,
-    Replica,
-    Sentinel,
-    Memcached,
-    /// The node could not be checked.
-    #[default]
-    Unknown,
-}
-
 impl MeasuredNode<'_> {
     /// `deployment/node`, or the address if there is no spec.
     pub(crate) fn full_name(&self) -> String {
         self.spec_node.map_or_else(|| self.name.clone(), |declared| declared.name())
     }
 
-    pub fn role(&self) -> LiveRole {
+    /// What it reported last. `None` if it could not be checked.
+    pub(crate) fn observed(&self) -> Option<&Observed> {
+        self.last_reading.state.observed()
+    }
+
+    pub(crate) fn is_primary(&self) -> bool {
+        self.observed().is_some_and(Observed::is_primary)
+    }
+
+    pub(crate) fn is_replica(&self) -> bool {
+        self.observed().and_then(Observed::upstream).is_some()
+    }
+
+    pub(crate) fn is_sentinel(&self) -> bool {
+        matches!(self.last_reading.state, NodeState::Sentinel(_))
+    }
+
+    pub(crate) fn is_memcached(&self) -> bool {
+        matches!(self.last_reading.state, NodeState::Memcached(_))
+    }
+
+    /// The role that it reports, as reports print it.
+    pub(crate) fn role_name(&self) -> &'static str {
         match self.last_reading.state {
-            NodeState::Server(_) if self.info_field_is("role", "master") => LiveRole::Primary,
-            NodeState::Server(_) => LiveRole::Replica,
-            NodeState::Sentinel(_) => LiveRole::Sentinel,
-            NodeState::Memcached(_) => LiveRole::Memcached,
-            NodeState::Unknown(_) => LiveRole::Unknown,
+            NodeState::Server(_) if self.is_primary() => "primary",
+            NodeState::Server(_) if self.is_replica() => "replica",
+            NodeState::Sentinel(_) => "sentinel",
+            NodeState::Memcached(_) => "memcached",
+            NodeState::Server(_) | NodeState::Unknown(_) => "unknown",
         }
     }
 
@@ -87,8 +96,9 @@ impl MeasuredNode<'_> {
         if let NodeState::Server(state) = &self.last_reading.state { Some(state) } else { None }
     }
 
-    pub(super) fn sentinel(&self) -> Option<&SentinelState> {
-        if let NodeState::Sentinel(state) = &self.last_reading.state { Some(state) } else { None }
+    /// The primaries that it monitors, by master name. Empty unless it is a sentinel.
+    pub(super) fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> {
+        self.observed().into_iter().flat_map(Observed::monitors)
     }
 
     /// Whether the spec has it on a managed service, where it stands for the whole deployment and CONFIG is blocked.
@@ -102,13 +112,14 @@ impl MeasuredNode<'_> {
             NodeState::Server(state) => vec![
                 // Managed services block CONFIG, and no permission would change that.
                 ("config|get", if self.is_managed() { None } else { state.settings.as_ref().err() }),
-                ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
-                ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
+                ("cluster|info", state.observed.cluster.as_ref().and_then(|view| view.health.as_ref().err())),
+                ("cluster|nodes", state.observed.cluster.as_ref().and_then(|view| view.nodes.as_ref().err())),
             ],
             NodeState::Sentinel(state) => {
-                let mut quorums = state.peers.values().filter_map(|peers| peers.quorum_check.as_ref().err());
+                let mut quorums = self.monitors().filter_map(|(_, monitored)| monitored.quorum_error());
                 let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
-                vec![("sentinel|masters", state.monitored.as_ref().err()), ("sentinel|ckquorum", refused)]
+                let unlisted = state.observed.monitored.as_ref().and_then(|reply| reply.as_ref().err());
+                vec![("sentinel|masters", unlisted), ("sentinel|ckquorum", refused)]
             }
             _ => Vec::new(),
         };
@@ -120,15 +131,8 @@ impl MeasuredNode<'_> {
         self.error().is_none() && self.failed_requests().is_empty() && !self.has_failed_scan
     }
 
-    /// Whether it is a connected replica of another node.
-    pub fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
-        self.info_field_is("master_link_status", "up")
-            && primary.role() == LiveRole::Primary
-            && self.info_field("master_replid") == primary.info_field("master_replid")
-    }
-
     pub(crate) fn eviction_policy(&self) -> &str {
-        self.info_field("maxmemory_policy").unwrap_or_default()
+        self.observed().and_then(|observed| observed.eviction_policy.as_deref()).unwrap_or_default()
     }
 
     /// A number in `INFO` or `stats`.
@@ -143,8 +147,7 @@ impl MeasuredNode<'_> {
 
     /// A diagnostic for this node, located at its deployment in the spec.
     pub fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
-        let syntax =
-            if self.role() == LiveRole::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        let syntax = if self.is_memcached() { Syntax::MemcachedFlags } else { Syntax::RedisConf };
         let location = match self.spec_node {
             Some(declared) => Location::Span(declared.group_name().span),
             None => Location::Server { address: self.name.clone(), syntax },
@@ -167,31 +170,13 @@ impl MeasuredNode<'_> {
         Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
     }
 
-    pub(super) fn info_fields(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.last_reading
-            .state
-            .info_fields()
-            .into_iter()
-            .flatten()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-    }
-
-    pub(super) fn info_field(&self, name: &str) -> Option<&str> {
-        self.last_reading.state.info_fields()?.get(name).map(String::as_str)
-    }
-
-    pub(super) fn info_field_is(&self, name: &str, value: &str) -> bool {
-        self.info_field(name) == Some(value)
-    }
-
     pub(super) fn setting(&self, name: &str) -> Option<&str> {
         std::str::from_utf8(self.server()?.settings.as_ref().ok()?.get(name)?).ok()
     }
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
     pub(super) fn counter_delta(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
-        let same_run = self.first_reading.state.info_fields()?.get("run_id").map(String::as_str)
-            == self.info_field("run_id");
+        let same_run = self.first_reading.state.observed()?.run_id == self.observed()?.run_id;
         Some(counter(&self.last_reading)? - counter(&self.first_reading)?)
             .filter(|growth| same_run && *growth >= 0.0)
     }
@@ -200,12 +185,13 @@ impl MeasuredNode<'_> {
         self.counter_delta(|reading| number(reading, counter)) > Some(0.0)
     }
 
-    /// The growth of a counter in a line such as `errorstat_OOM:count=3`, which only exists after its first event.
-    pub(super) fn subfield_delta(&self, field: &str, counter: &str) -> f64 {
+    /// Whether it has returned an error such as `OOM` between the readings.
+    pub(super) fn has_returned(&self, code: &str) -> bool {
+        // An error is only listed once it has occurred.
         let count = |reading: &Reading| {
-            reading.state.info_fields()?.get(field).map_or(Some(0.0), |line| subfield(line, counter))
+            Some(reading.state.observed()?.counters.errors.get(code).map_or(0.0, |count| *count as f64))
         };
-        self.counter_delta(count).unwrap_or(0.0)
+        self.counter_delta(count) > Some(0.0)
     }
 
     /// How much a counter grows per second.
@@ -246,17 +232,17 @@ impl MeasuredNode<'_> {
         self.samples.iter().flatten().next().map_or(&[], |sample| &sample.keys)
     }
 
-    /// Its connected replicas: address, port, and seconds behind.
-    pub(super) fn replicas(&self) -> impl Iterator<Item = (String, u16, f64)> {
-        let lines = (0..).map_while(|number| self.info_field(&format!("slave{number}")));
-        lines.filter(|line| line.contains("state=online")).filter_map(|line| {
-            // `lag` only says when the replica last answered. One that answers can still be far behind.
-            let behind = self.info_number("master_repl_offset")? - subfield::<f64>(line, "offset")?;
-            let write_rate = self.rate_per_second("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
-            let lag =
-                subfield::<f64>(line, "lag")?.max(write_rate.map_or(0.0, |rate| (behind / rate).floor()));
-            Some((subfield(line, "ip")?, subfield(line, "port")?, lag))
-        })
+    /// The replicas that it streams writes to.
+    pub(super) fn online_replicas(&self) -> impl Iterator<Item = &ListedReplica> {
+        self.observed().into_iter().flat_map(Observed::replicas).filter(|replica| replica.is_online)
+    }
+
+    /// How far one of its replicas is behind, if both report their offsets.
+    pub(super) fn lag_seconds(&self, replica: &ListedReplica) -> Option<f64> {
+        // `lag` only says when the replica last answered. One that answers can still be far behind.
+        let behind = self.observed()?.replication.as_ref()?.offset?.saturating_sub(replica.offset?) as f64;
+        let write_rate = self.rate_per_second("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
+        Some((replica.lag_seconds? as f64).max(write_rate.map_or(0.0, |rate| (behind / rate).floor())))
     }
 
     pub(super) fn deployment(&self) -> Option<&Deployment> {
@@ -275,20 +261,14 @@ impl MeasuredNode<'_> {
 }
 
 pub(super) fn number(reading: &Reading, name: &str) -> Option<f64> {
-    reading.state.info_fields()?.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
-}
-
-/// A value in a line such as `keys=10,expires=3`.
-pub(super) fn subfield<T: std::str::FromStr>(line: &str, name: &str) -> Option<T> {
-    line.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+    reading.state.observed()?.counters.number(name)
 }
 
 /// How often a command ran, with all its subcommands.
 fn calls(reading: &Reading, command: &str) -> f64 {
-    let matches =
-        |name: &str| name.strip_prefix("cmdstat_").and_then(|name| name.split('|').next()) == Some(command);
-    let lines = reading.state.info_fields().into_iter().flatten().filter(|(name, _)| matches(name));
-    lines.filter_map(|(_, line)| subfield::<f64>(line, "calls")).sum()
+    let commands = reading.state.observed().into_iter().flat_map(|observed| &observed.counters.commands);
+    let matching = commands.filter(|(name, _)| name.split('|').next() == Some(command));
+    matching.map(|(_, stats)| stats.calls as f64).sum()
 }
 
 /// Estimates how many OBJECT calls, and how many TTL or TYPE calls, came from reading keys. Applications rarely use

@@ -1,7 +1,7 @@
 //! Decides when to sample a primary's keys, and on which server.
 
+use super::MeasuredNode;
 use super::hit_rate::{FULL_FRACTION, eviction_age_seconds};
-use super::{LiveRole, MeasuredNode};
 
 /// The minimum time between two samples of a server, which limits the load that they cause.
 pub(crate) const MIN_INTERVAL_SECONDS: f64 = 7.0;
@@ -12,16 +12,16 @@ const MAX_SAMPLES: usize = 30;
 
 /// Whether the keys of a node are read: it is a primary, or a replica whose primary is not among `nodes`.
 pub fn represents_its_keys(node: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> bool {
-    let is_primary = |node: &MeasuredNode<'_>| node.role() == LiveRole::Primary;
     let mut group =
         nodes.iter().filter(|other| other.group_name == node.group_name && other.server().is_some());
     // One server can be named twice.
+    let run_id = node.observed().and_then(|observed| observed.run_id.as_ref());
     let is_same = |other: &MeasuredNode<'_>| {
         other.name == node.name
-            || node.info_field("run_id").is_some_and(|id| other.info_field("run_id") == Some(id))
+            || run_id.is_some() && other.observed().is_some_and(|observed| observed.run_id.as_ref() == run_id)
     };
-    let first = if group.clone().any(is_primary) {
-        group.find(|other| is_primary(other) && is_same(other))
+    let first = if group.clone().any(MeasuredNode::is_primary) {
+        group.find(|other| other.is_primary() && is_same(other))
     } else {
         group.next()
     };

@@ -6,7 +6,7 @@ use cachewright_live::{KeyType, SampledKey};
 use cachewright_model::Keyspace;
 use cachewright_model::sizing::key_table_bytes;
 
-use super::node::{MeasuredNode, subfield};
+use super::node::MeasuredNode;
 use super::patterns::Patterns;
 
 /// A pattern with fewer keys in a sample says nothing about the keys outside of it.
@@ -260,13 +260,11 @@ impl<'m> KeyUsage<'m> {
 impl MeasuredNode<'_> {
     /// Each database with keys: its number, its keys, and those of them with a TTL.
     pub fn databases(&self) -> Vec<(u32, f64, f64)> {
-        let database = |(name, line): (&str, &str)| {
-            Some((
-                name.strip_prefix("db")?.parse().ok()?,
-                subfield(line, "keys")?,
-                subfield(line, "expires")?,
-            ))
-        };
-        self.info_fields().filter_map(database).collect()
+        let databases = self.observed().into_iter().flat_map(|observed| &observed.counters.databases);
+        databases
+            .filter_map(|(number, database)| {
+                Some((*number, database.keys? as f64, database.expiring_keys? as f64))
+            })
+            .collect()
     }
 }

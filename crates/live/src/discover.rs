@@ -11,8 +11,8 @@ use super::blocking::{BlockingConnection, runtime};
 use super::query::{ConnectOptions, log_in_and_query};
 use super::request::{HELLO_CHANNEL, Request};
 use super::{
-    Address, Error, InfoFields, NodeState, Protocol, RequestError, ServerState, Timeouts, cluster_nodes,
-    observe_memcached, observe_sentinel, observe_server,
+    Address, ClusterNodes, Error, NodeState, Protocol, Timeouts, observe_memcached, observe_sentinel,
+    observe_server,
 };
 
 /// Detects the kind of server, then reads its full state.
@@ -33,7 +33,7 @@ pub fn detect_and_observe(
             return observe_sentinel_without_spec(server, timeouts).await;
         }
         let hidden = hidden_directives(&first.identity.target());
-        let in_cluster = first.info.get("cluster_enabled").is_some_and(|enabled| enabled == "1");
+        let in_cluster = first.observed.is_cluster_enabled;
         Ok(NodeState::Server(Box::new(observe_server(server, &hidden, in_cluster, timeouts).await?)))
     });
     // Dropping the runtime would block on pending DNS lookups.
@@ -46,8 +46,8 @@ pub(super) async fn observe_sentinel_without_spec(
     server: &ConnectOptions,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
-    let monitored = observe_sentinel(server, &[], timeouts).await?.monitored.unwrap_or_default();
-    let names: Vec<String> = monitored.into_keys().collect();
+    let first = observe_sentinel(server, &[], timeouts).await?;
+    let names: Vec<String> = first.observed.monitors().map(|(name, _)| name.clone()).collect();
     Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
 }
 
@@ -87,54 +87,33 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
 /// The peers that a server reports. The flag is true for peers of its own kind (server or sentinel), which share its
 /// login.
 pub fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
+    let Some(observed) = state.observed() else { return Vec::new() };
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
-    let mut add = |host: &str, port: &str, shares_login: bool| {
-        let Ok(port) = port.parse() else { return };
+    let mut add = |host: &str, port: u16, shares_login: bool| {
         if port != 0 && !host.is_empty() && seen.insert((host.to_owned(), port)) {
             found.push((Address { protocol: Protocol::Redis, host: host.to_owned(), port }, shares_login));
         }
     };
-    match state {
-        NodeState::Server(state) => {
-            for (host, port) in replication_peers(state) {
-                add(host, port, true);
-            }
-            if let Some(Ok(text)) = &state.cluster_nodes {
-                for node in cluster_nodes(text).unwrap_or_default() {
-                    if !node.has_flag("myself") {
-                        add(&node.host, &node.port.to_string(), true);
-                    }
-                }
-            }
-        }
-        NodeState::Sentinel(state) => {
-            let mut add_all = |list: &Result<Vec<InfoFields>, RequestError>, shares_login| {
-                for fields in list.iter().flatten() {
-                    if let (Some(host), Some(port)) = (fields.get("ip"), fields.get("port")) {
-                        add(host, port, shares_login);
-                    }
-                }
-            };
-            let monitored = state.monitored.as_ref().map(|monitored| monitored.values().cloned().collect());
-            add_all(&monitored.map_err(Clone::clone), false);
-            for peers in state.peers.values() {
-                add_all(&peers.replicas, false);
-                add_all(&peers.sentinels, true);
-            }
-        }
-        NodeState::Memcached(_) | NodeState::Unknown(_) => {}
+    if let Some(upstream) = observed.upstream() {
+        add(&upstream.host, upstream.port, true);
     }
-    found
-}
-
-/// Host and port of the server's primary and replicas, from `INFO replication`.
-fn replication_peers(state: &ServerState) -> Vec<(&str, &str)> {
-    let field = |name: &str| state.info.get(name).map(String::as_str);
-    let mut found: Vec<(&str, &str)> = field("master_host").zip(field("master_port")).into_iter().collect();
-    for value in (0..).map_while(|number| field(&format!("slave{number}"))) {
-        let part = |name: &str| value.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
-        found.extend(part("ip").zip(part("port")));
+    for replica in observed.replicas() {
+        add(&replica.host, replica.port, true);
+    }
+    for node in observed.cluster_nodes().into_iter().flat_map(ClusterNodes::others) {
+        add(&node.host, node.port, true);
+    }
+    for (_, monitored) in observed.monitors() {
+        add(&monitored.primary.host, monitored.primary.port, false);
+    }
+    for (_, monitored) in observed.monitors() {
+        for replica in monitored.replicas() {
+            add(&replica.host, replica.port, false);
+        }
+        for sentinel in monitored.sentinels() {
+            add(&sentinel.host, sentinel.port, true);
+        }
     }
     found
 }

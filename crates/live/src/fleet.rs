@@ -16,10 +16,11 @@ use tokio::sync::Semaphore;
 use super::blocking::runtime;
 use super::connection::Timeouts;
 use super::memcached::{MemcachedState, observe_memcached};
+use super::observed::Observed;
 use super::query::ConnectOptions;
 use super::route::ConnectionDetails;
 use super::sentinel::{SentinelState, observe_sentinel};
-use super::server_state::{InfoFields, ServerState, observe_server};
+use super::server_state::{ServerState, observe_server};
 use super::tls::{PeerCertificate, TlsClient, TlsSettings};
 use super::{Address, Error, Identity, Protocol};
 
@@ -33,12 +34,12 @@ pub enum NodeState {
 }
 
 impl NodeState {
-    /// The fields of `INFO`, or memcached's `stats`.
-    pub fn info_fields(&self) -> Option<&InfoFields> {
+    /// `None` if the node could not be read.
+    pub fn observed(&self) -> Option<&Observed> {
         match self {
-            NodeState::Server(state) => Some(&state.info),
-            NodeState::Sentinel(state) => Some(&state.info),
-            NodeState::Memcached(state) => Some(&state.stats),
+            NodeState::Server(state) => Some(&state.observed),
+            NodeState::Sentinel(state) => Some(&state.observed),
+            NodeState::Memcached(state) => Some(&state.observed),
             NodeState::Unknown(_) => None,
         }
     }

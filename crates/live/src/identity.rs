@@ -1,8 +1,8 @@
 //! Identifies a server's engine and version.
 
-use std::collections::BTreeMap;
-
 use cachewright_servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
+
+use crate::observed::Rows;
 
 /// Parsed from INFO, or from memcached's `version`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,8 +23,8 @@ impl Identity {
     }
 
     /// Valkey freezes `redis_version` at the version it forked from, and reports its own in `valkey_version`.
-    pub(super) fn from_info(info: &BTreeMap<String, String>) -> Option<Self> {
-        let field = |name: &str| info.get(name).map(String::as_str);
+    pub(super) fn from_info(info: &Rows) -> Option<Self> {
+        let field = |name: &str| info.text(name);
         let (engine, reported) = match (field("valkey_version"), field("redis_version")) {
             (Some(reported), _) => (Engine::Valkey, reported),
             (None, reported) => (Engine::Redis, reported?),
@@ -62,9 +62,9 @@ mod tests {
     use super::*;
 
     fn identity(fields: &[(&str, &str)]) -> Option<Identity> {
-        Identity::from_info(
-            &fields.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
-        )
+        Identity::from_info(&Rows(
+            fields.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+        ))
     }
 
     #[test]

@@ -92,10 +92,10 @@ pub async fn sample(
     timeouts: Timeouts,
 ) -> Result<KeySample, Error> {
     let mut session = Session::open_for_keys(server, state, timeouts).await?;
-    let is_lfu = state.info.get("maxmemory_policy").is_some_and(|policy| policy.ends_with("lfu"));
+    let is_lfu = state.observed.eviction_policy.as_ref().is_some_and(|policy| policy.ends_with("lfu"));
     let age = if is_lfu { "OBJECT FREQ" } else { "OBJECT IDLETIME" };
     let details = if previous.is_none() { Details::All(age) } else { Details::Age(age) };
-    let by_slot = state.cluster_info.is_some() && state.identity.version >= Version::new(7, 4, 0);
+    let by_slot = state.observed.is_cluster_enabled && state.identity.version >= Version::new(7, 4, 0);
     let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end_position: 0 };
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
     loop {
@@ -223,7 +223,7 @@ impl<'s> Session<'s> {
         timeouts: Timeouts,
     ) -> Result<Self, Error> {
         let mut session = Session::open(server, timeouts).await?;
-        if state.cluster_info.is_some() && state.info.get("role").is_some_and(|role| role == "slave") {
+        if state.observed.is_cluster_enabled && state.observed.upstream().is_some() {
             session.query_one::<()>("READONLY").await?;
         }
         Ok(session)

@@ -12,6 +12,9 @@
 //! [`RequestError`], so that "unknown" is never mistaken for "empty". [`detect_and_observe`] does the same
 //! for a server that is known only by its [`ConnectOptions`].
 //!
+//! Each state has an [`Observed`]: the role, offsets, slots and counters that the server reports, parsed once.
+//! [`ObservedSet`] combines those of a deployment, and says who is primary and who is in sync.
+//!
 //! [`Request`] lists the read-only commands for this. A server is not trusted: replies are limited in time
 //! and size, and passwords are removed from its errors.
 //!
@@ -19,7 +22,8 @@
 //!
 //! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
 //! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
-//! - `server_state`, `sentinel`, [`memcached`], `identity`, `cluster_nodes`, `refusals`: the parsed replies.
+//! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
+//! - `observed`, `identity`, `refusals`: the parsed replies.
 //! - `discover`: servers without a spec, and their peers.
 //! - `reading`, `keys`: counters and key samples, for `analyze`.
 //! - [`redis::RedisClient`]: a synchronous client, for `apply` and `learn`.
@@ -33,16 +37,14 @@
 //!
 //! ```
 //! let reply = "07c37dfe 10.0.1.11:7000@17000 myself,master - 0 0 1 connected 0-8191 [42->-e7d1eecc]";
-//! let nodes = cachewright_live::cluster_nodes(reply).unwrap();
+//! let nodes = cachewright_live::ClusterNodes::parse(reply).unwrap();
 //!
-//! assert_eq!((nodes[0].host.as_str(), nodes[0].port), ("10.0.1.11", 7000));
-//! assert!(nodes[0].has_flag("myself"));
-//! assert_eq!(nodes[0].open_slots[0].slot, 42);
+//! assert_eq!((nodes.myself().host.as_str(), nodes.myself().port), ("10.0.1.11", 7000));
+//! assert_eq!(nodes.myself().open_slots[0].slot, 42);
 //! ```
 
 pub mod advice;
 mod blocking;
-mod cluster_nodes;
 mod command_log;
 mod connection;
 mod discover;
@@ -53,6 +55,7 @@ mod keys;
 pub mod learn;
 mod login;
 pub mod memcached;
+mod observed;
 mod query;
 mod reading;
 pub mod redis;
@@ -70,7 +73,6 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
-pub use self::cluster_nodes::{ClusterNode, cluster_nodes};
 pub use self::connection::Timeouts;
 pub use self::discover::{detect_and_observe, discover_sentinels, reported_peers};
 pub use self::error::{Error, ErrorKind, ServiceError};
@@ -83,14 +85,18 @@ pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all,
 pub use self::login::{LoginSource, PasswordSource};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
+pub use self::observed::{
+    ClusterNode, ClusterNodes, Instance, KnownAddresses, Link, ListedReplica, Monitored, MonitoredPeers,
+    Observed, ObservedSet, PrimaryClaim, Role, SetMember, Upstream, same_host,
+};
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};
 pub use self::refusals::refused_writes;
 pub use self::request::Request;
 pub use self::route::ConnectionDetails;
+pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
-pub use self::sentinel::{PrimaryPeers, SentinelState};
-pub use self::server_state::{InfoFields, LiveSettings, ServerState, observe_server};
+pub use self::server_state::{LiveSettings, ServerState, observe_server};
 pub use self::tls::{
     EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsConfigError, TlsSettings, crypto_provider,
     valid_until,

@@ -7,6 +7,7 @@ use tokio::time::timeout;
 
 use super::blocking::BlockingConnection;
 use super::connection::{Connection, Timeouts};
+use super::observed::{Observed, Rows};
 use super::query::ConnectOptions;
 use super::tls::PeerCertificate;
 use super::{Address, ClientError, Error, Identity};
@@ -17,8 +18,7 @@ pub const SETTINGS_SAFE_SINCE: Version = Version::new(1, 6, 40);
 #[derive(Debug, Clone)]
 pub struct MemcachedState {
     pub identity: Identity,
-    /// The rows of `stats`, by name.
-    pub stats: BTreeMap<String, String>,
+    pub observed: Observed,
     /// The output of `stats settings`, if it was requested.
     pub settings: Option<BTreeMap<String, String>>,
     pub certificate: Option<PeerCertificate>,
@@ -39,10 +39,10 @@ pub(crate) async fn observe_memcached(
     let requests = async {
         connection.send_lines(&["version", "stats"]).await;
         let identity = identity(&mut connection).await?;
-        let stats = stat_lines(&mut connection).await?;
+        let observed = Observed::from_rows(&Rows(stat_lines(&mut connection).await?));
         let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
         let settings = if is_safe { Some(settings(&mut connection).await?) } else { None };
-        Ok(MemcachedState { identity, stats, settings, certificate })
+        Ok(MemcachedState { identity, observed, settings, certificate })
     };
     timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
@@ -58,7 +58,8 @@ pub(super) async fn read_counters(
         let identity = identity(&mut connection).await?;
         let mut stats = stat_lines(&mut connection).await?;
         stats.extend(stat_lines(&mut connection).await?);
-        Ok(MemcachedState { identity, stats, settings: None, certificate: connection.certificate.take() })
+        let observed = Observed::from_rows(&Rows(stats));
+        Ok(MemcachedState { identity, observed, settings: None, certificate: connection.certificate.take() })
     };
     timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }

@@ -7,6 +7,7 @@ use ::redis::{Cmd, FromRedisValue, Pipeline, Value, from_redis_value};
 use cachewright_servers::text::acl::Sensitive;
 
 use super::connection::{Connection, Timeouts};
+use super::observed::{ClusterView, Rows};
 use super::request::Request;
 use super::tls::{PeerCertificate, TlsClient};
 use super::{Address, Error};
@@ -69,15 +70,15 @@ impl Replies {
     }
 
     /// Parses the next reply as `name:value` lines.
-    pub(super) fn next_info_fields(&mut self) -> Result<BTreeMap<String, String>, RequestError> {
-        self.next_text().map(|text| parse_info_fields(&text))
+    pub(super) fn next_rows(&mut self) -> Result<Rows, RequestError> {
+        self.next_text().map(|text| Rows::from_lines(&text))
     }
-}
 
-/// Parses the `name:value` lines of `INFO` or `CLUSTER INFO`.
-pub(super) fn parse_info_fields(text: &str) -> BTreeMap<String, String> {
-    let pairs = text.lines().filter_map(|line| line.split_once(':'));
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    /// Parses the next two replies, to `CLUSTER NODES` and `CLUSTER INFO`.
+    pub(super) fn next_cluster_view(&mut self) -> ClusterView {
+        let nodes = self.next_text();
+        ClusterView::parse(nodes, self.next_rows())
+    }
 }
 
 pub(super) async fn query(

@@ -28,24 +28,15 @@ pub async fn read(server: &ConnectOptions, timeouts: Timeouts) -> Result<Reading
     let mut replies = query(server, &[Request::InfoAll, Request::ConfigGetAll], timeouts).await?;
     // Rates are computed from this time, so it must not include the further queries below.
     let taken_at = Instant::now();
-    let (identity, info) = identify(replies.next_info_fields())?;
+    let (identity, mut observed) = identify(replies.next_rows())?;
     if identity.is_sentinel {
         return Ok(observe_sentinel_without_spec(server, timeouts).await?.into());
     }
-    let (mut cluster_nodes, mut cluster_info) = (None, None);
-    if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
+    if observed.is_cluster_enabled {
         let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
-        (cluster_nodes, cluster_info) = (Some(cluster.next_text()), Some(cluster.next_info_fields()));
+        observed.cluster = Some(cluster.next_cluster_view());
     }
     let (settings, users) = (replies.next().map(LiveSettings), Err(RequestError::NotRequested));
-    let state = ServerState {
-        identity,
-        info,
-        settings,
-        users,
-        cluster_nodes,
-        cluster_info,
-        certificate: replies.certificate,
-    };
+    let state = ServerState { identity, observed, settings, users, certificate: replies.certificate };
     Ok(Reading { taken_at, state: NodeState::Server(Box::new(state)) })
 }

@@ -6,8 +6,9 @@ use ::redis::{Pipeline, Value};
 
 use super::blocking::BlockingConnection;
 use super::connection::without_echo;
+use super::observed::{ClusterNodes, Replication, Rows};
 pub use super::query::Credentials;
-use super::query::{ConnectOptions, log_in_and_query, parse_info_fields};
+use super::query::{ConnectOptions, log_in_and_query};
 use super::{Address, ClientError, Error, Identity, TIMEOUT, Timeouts};
 
 pub struct RedisClient {
@@ -83,13 +84,20 @@ impl RedisClient {
         Ok(pairs)
     }
 
-    /// All fields of INFO.
-    pub fn info(&mut self) -> Result<BTreeMap<String, String>, ClientError> {
-        Ok(parse_info_fields(&self.query_strings(&["INFO"])?.concat()))
+    pub fn identity(&mut self) -> Result<Identity, ClientError> {
+        let rows = Rows::from_lines(&self.query_strings(&["INFO"])?.concat());
+        Identity::from_info(&rows).ok_or(ClientError::Malformed("INFO"))
     }
 
-    pub fn identity(&mut self) -> Result<Identity, ClientError> {
-        Identity::from_info(&self.info()?).ok_or(ClientError::Malformed("INFO"))
+    /// Its role, links and offset. Fails if the role is unknown.
+    pub fn replication(&mut self) -> Result<Replication, ClientError> {
+        let rows = Rows::from_lines(&self.query_strings(&["INFO", "replication"])?.concat());
+        Replication::from_rows(&rows).ok_or(ClientError::Malformed("INFO replication"))
+    }
+
+    pub fn cluster_nodes(&mut self) -> Result<ClusterNodes, ClientError> {
+        let text = self.query_strings(&["CLUSTER", "NODES"])?.concat();
+        ClusterNodes::parse(&text).ok_or(ClientError::Malformed("CLUSTER NODES"))
     }
 
     /// The rows of `CONFIG GET` for a pattern, by name.

@@ -1,13 +1,12 @@
 //! The state of a Sentinel.
 
-use std::collections::BTreeMap;
-
 use cachewright_servers::text::acl::Sensitive;
 
 use super::connection::Timeouts;
+use super::observed::{Instance, Monitored, MonitoredPeers, Observed};
 use super::query::{ConnectOptions, RequestError, query};
 use super::request::Request;
-use super::server_state::{InfoFields, LiveSettings, identify};
+use super::server_state::{LiveSettings, identify};
 use super::tls::PeerCertificate;
 use super::{Error, Identity};
 
@@ -15,27 +14,12 @@ use super::{Error, Identity};
 #[derive(Debug, Clone)]
 pub struct SentinelState {
     pub identity: Identity,
-    pub info: InfoFields,
-    /// `SENTINEL MASTERS`, keyed by master name.
-    pub monitored: Result<BTreeMap<String, InfoFields>, RequestError>,
-    /// Details of the requested primaries, keyed by master name.
-    pub peers: BTreeMap<String, PrimaryPeers>,
+    pub observed: Observed,
     /// Its own settings, as `SENTINEL CONFIG GET` prints them (6.2 and later). May hold a password.
     pub settings: Result<LiveSettings, RequestError>,
     /// Its users, each as a line of an ACL file (6.2 and later).
     pub users: Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
     pub certificate: Option<PeerCertificate>,
-}
-
-/// A sentinel's view of the replicas and other sentinels of one primary.
-#[derive(Debug, Clone)]
-pub struct PrimaryPeers {
-    /// Its replicas: `SENTINEL SLAVES`.
-    pub replicas: Result<Vec<InfoFields>, RequestError>,
-    /// The other sentinels: `SENTINEL SENTINELS`.
-    pub sentinels: Result<Vec<InfoFields>, RequestError>,
-    /// `SENTINEL CKQUORUM`, which replies with a `NOQUORUM` error if a failover is impossible.
-    pub quorum_check: Result<String, RequestError>,
 }
 
 /// Reads the state that `drift` compares. `names` are the primaries that it should monitor.
@@ -54,22 +38,20 @@ pub(crate) async fn observe_sentinel(
         ]);
     }
     let mut replies = query(server, &requests, timeouts).await?;
-    let (identity, info) = identify(replies.next_info_fields())?;
-    let monitored = replies.next::<Vec<InfoFields>>();
-    let by_name = |fields: InfoFields| Some((fields.get("name")?.clone(), fields));
-    let monitored = monitored.map(|list| list.into_iter().filter_map(by_name).collect());
+    let (identity, mut observed) = identify(replies.next_rows())?;
+    let mut monitored = Monitored::parse_all(replies.next());
     let settings = replies.next().map(LiveSettings);
     let users = replies.next().map(Sensitive);
-    let peers = names
-        .iter()
-        .map(|name| {
-            let primary_peers = PrimaryPeers {
-                replicas: replies.next(),
-                sentinels: replies.next(),
-                quorum_check: replies.next(),
-            };
-            (name.clone(), primary_peers)
-        })
-        .collect();
-    Ok(SentinelState { identity, info, monitored, peers, settings, users, certificate: replies.certificate })
+    for name in names {
+        let peers = MonitoredPeers {
+            replicas: Instance::parse_all(replies.next()),
+            sentinels: Instance::parse_all(replies.next()),
+            quorum_check: replies.next(),
+        };
+        if let Some(primary) = monitored.as_mut().ok().and_then(|all| all.get_mut(name)) {
+            primary.peers = Some(peers);
+        }
+    }
+    observed.monitored = Some(monitored);
+    Ok(SentinelState { identity, observed, settings, users, certificate: replies.certificate })
 }

@@ -7,27 +7,21 @@ use std::fmt;
 use cachewright_servers::text::acl::Sensitive;
 
 use super::connection::Timeouts;
+use super::observed::{Observed, Rows};
 use super::query::{ConnectOptions, RequestError, query};
 use super::request::Request;
 use super::tls::PeerCertificate;
 use super::{Error, Identity};
 
-/// The lines of `INFO`, by name.
-pub type InfoFields = BTreeMap<String, String>;
-
 /// What a Redis or Valkey server reports.
 #[derive(Debug, Clone)]
 pub struct ServerState {
     pub identity: Identity,
-    pub info: InfoFields,
+    pub observed: Observed,
     /// May contain passwords, so never print it unredacted.
     pub settings: Result<LiveSettings, RequestError>,
     /// Users, each as a line of an ACL file.
     pub users: Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
-    /// `CLUSTER NODES`, if it was requested.
-    pub cluster_nodes: Option<Result<String, RequestError>>,
-    /// `CLUSTER INFO`, if it was requested.
-    pub cluster_info: Option<Result<InfoFields, RequestError>>,
     pub certificate: Option<PeerCertificate>,
 }
 
@@ -62,12 +56,12 @@ impl ServerState {
             return Cow::Borrowed(settings);
         }
         let from_info = SETTINGS_IN_INFO.into_iter().filter_map(|(field, name)| {
-            let value = match (field.ends_with("_enabled"), self.info.get(field)?.as_str()) {
-                (true, "1") => "yes",
-                (true, _) => "no",
-                (false, value) => value,
+            let value = match (field, self.observed.counters.integer(field)) {
+                ("maxmemory_policy", _) => self.observed.eviction_policy.clone()?,
+                ("aof_enabled" | "cluster_enabled", flag) => if flag? == 1 { "yes" } else { "no" }.to_owned(),
+                (_, number) => number?.to_string(),
             };
-            Some((name.to_owned(), value.as_bytes().to_vec()))
+            Some((name.to_owned(), value.into_bytes()))
         });
         Cow::Owned(from_info.chain(self.settings.clone().unwrap_or_default().0).collect())
     }
@@ -113,7 +107,7 @@ pub async fn observe_server(
         requests.extend([Request::ClusterNodes, Request::ClusterInfo]);
     }
     let mut replies = query(server, &requests, timeouts).await?;
-    let (identity, info) = identify(replies.next_info_fields())?;
+    let (identity, mut observed) = identify(replies.next_rows())?;
     let users = replies.next().map(Sensitive);
     let mut settings = replies.next().map(LiveSettings);
     for _ in hidden {
@@ -122,24 +116,15 @@ pub async fn observe_server(
             settings.0.extend(more);
         }
     }
-    let cluster_nodes = in_cluster.then(|| replies.next_text());
-    let cluster_info = in_cluster.then(|| replies.next_info_fields());
-    Ok(ServerState {
-        identity,
-        info,
-        settings,
-        users,
-        cluster_nodes,
-        cluster_info,
-        certificate: replies.certificate,
-    })
+    observed.cluster = in_cluster.then(|| replies.next_cluster_view());
+    Ok(ServerState { identity, observed, settings, users, certificate: replies.certificate })
 }
 
 /// Identifies the server from its INFO reply. Without that, nothing can be compared.
-pub(super) fn identify(info: Result<InfoFields, RequestError>) -> Result<(Identity, InfoFields), Error> {
+pub(super) fn identify(info: Result<Rows, RequestError>) -> Result<(Identity, Observed), Error> {
     match info {
-        Ok(fields) => match Identity::from_info(&fields) {
-            Some(identity) => Ok((identity, fields)),
+        Ok(rows) => match Identity::from_info(&rows) {
+            Some(identity) => Ok((identity, Observed::from_rows(&rows))),
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
         Err(RequestError::ErrorReply(message)) if message.starts_with("NOPERM") => {

@@ -97,11 +97,12 @@ fn memory_is_unused_after_a_week() {
     assert_healthy(&node);
     let (server, mut last) = take_reading(&node);
     let NodeState::Server(state) = &mut last.state else { panic!("{last:?}") };
-    *state.info.get_mut("uptime_in_days").unwrap() = "7".to_owned();
+    state.observed.counters.set("uptime_in_days", 7);
     let nodes = [MeasuredNode {
         group_name: String::new(),
         name: String::new(),
         spec_node: None,
+        addresses: cachewright_live::KnownAddresses::default(),
         connection: ConnectionDetails {
             address: server.address,
             address_override: None,

@@ -34,11 +34,8 @@ fn cluster_node_id(node: &RunningServer) -> String {
 /// The owner of a slot, according to a node.
 fn slot_owner(node: &RunningServer, slot: u16) -> Option<String> {
     let nodes = node.command_text(&["CLUSTER", "NODES"]);
-    let nodes = cachewright_live::cluster_nodes(&nodes).unwrap();
-    let serves = |node: &&cachewright_live::ClusterNode| {
-        node.slots.iter().any(|range| range.first <= slot && slot <= range.last)
-    };
-    nodes.iter().find(serves).map(|node| node.id.clone())
+    let nodes = cachewright_live::ClusterNodes::parse(&nodes).unwrap();
+    nodes.all().iter().find(|node| node.slots.contains(slot)).map(|node| node.id.clone())
 }
 
 /// Marks a slot as `IMPORTING` on `to` and as `MIGRATING` on `from`.

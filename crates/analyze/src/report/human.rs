@@ -130,7 +130,7 @@ fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
         let star = if metrics.hit_rate_covers_uptime() { "*" } else { "" };
         let cells = [
             Some(node.full_name()),
-            Some(node.role().to_string()),
+            Some(node.role_name().to_owned()),
             metrics.used_memory.map(|used| format_bytes(used) + &limit),
             metrics.hit_rate().map(|rate| format!("{rate:.1}%{star}")),
             number(metrics.ops_per_second),

@@ -29,7 +29,7 @@ fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
     let mut value =
         common_fields(report, &analysis.node.name, &analysis.metrics, std::slice::from_ref(analysis));
     let kind = analysis.node.error().map(|error| error.kind().name());
-    value["role"] = analysis.node.role().to_string().into();
+    value["role"] = analysis.node.role_name().into();
     value["error"] = error_and_advice(analysis.node)
         .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
         .into();

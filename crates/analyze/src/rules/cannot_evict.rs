@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Diagnostic;
 
 use super::{ceil_megabytes, rule};
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("cannot-evict", group: Tuning, level: Warning, category: "memory");
 
@@ -14,7 +14,7 @@ const HEADROOM: f64 = 1.5;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (used, limit) = node.used_and_max_memory()?;
-    if node.role() != LiveRole::Primary || used < NEARLY_FULL * limit || node.can_evict() {
+    if !node.is_primary() || used < NEARLY_FULL * limit || node.can_evict() {
         return None;
     }
     let title = format!(

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("clients-near-limit", group: Health, level: Warning, category: "connections");
 
@@ -14,7 +14,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "find out which clients hold the connections; see `cachewright explain max-clients`";
     let (clients, limit) =
         (node.clients()? + node.info_number("cluster_connections").unwrap_or(0.0), node.max_clients()?);
-    let setting = if node.role() == LiveRole::Memcached { "conn-limit" } else { "maxclients" };
+    let setting = if node.is_memcached() { "conn-limit" } else { "maxclients" };
     (clients >= NEARLY_FULL * limit).then(|| {
         let title = format!("{clients} of {limit} connections are in use: new clients will be refused");
         node.diagnostic_at_setting(RULE, setting, title).help(help)

@@ -1,6 +1,7 @@
 //! Detects applications whose commands or logins are refused right now.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_live::Reading;
 use cachewright_servers::catalog::acl;
 use cachewright_servers::errors::explain_hint;
 
@@ -25,9 +26,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     // A script that is refused a command fails with a plain ERR.
     let is_denied =
         ["cmd", "key", "channel"].iter().any(|what| node.has_grown(&format!("acl_access_denied_{what}")));
-    let is_returned = |error: &str| {
-        node.subfield_delta(&format!("errorstat_{error}"), "count") > 0.0 || error == "NOPERM" && is_denied
-    };
+    let is_returned = |error: &str| node.has_returned(error) || error == "NOPERM" && is_denied;
     let (error, title, fix) =
         match most_rejected(node).zip(ERRORS.into_iter().find(|(error, _)| is_returned(error))) {
             Some((command, (error, fix))) => {
@@ -52,8 +51,13 @@ fn most_rejected<'n>(node: &'n MeasuredNode<'_>) -> Option<&'n str> {
                 facts.categories.iter().any(|category| APPLICATION_CATEGORIES.contains(category))
             })
     };
-    let rejected = node.info_fields().filter_map(|(field, _)| {
-        Some((field.strip_prefix("cmdstat_")?, node.subfield_delta(field, "rejected_calls")))
+    let rejected = node.observed()?.counters.commands.keys().filter_map(|name| {
+        // A command is only listed once it has been called.
+        let count = |reading: &Reading| match reading.state.observed()?.counters.commands.get(name) {
+            Some(stats) => stats.rejected_calls.map(|calls| calls as f64),
+            None => Some(0.0),
+        };
+        Some((name.as_str(), node.counter_delta(count)?))
     });
     let rejected = rejected.filter(|(name, count)| *count > 0.0 && is_of_application(name));
     rejected.max_by(|a, b| a.1.total_cmp(&b.1)).map(|(name, _)| name)

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("keys-without-ttl", group: Tuning, level: Hint, category: "keys");
 
@@ -14,15 +14,13 @@ const EXPECTED_TTL_FRACTION: f64 = 0.75;
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (keys, expiring) = node.total_and_expiring_keys();
     let is_cache = node.is_cache() || node.eviction_policy().starts_with("allkeys");
-    (node.role() == LiveRole::Primary
-        && is_cache
-        && keys >= MIN_KEYS
-        && expiring <= EXPECTED_TTL_FRACTION * keys)
-        .then(|| {
+    (node.is_primary() && is_cache && keys >= MIN_KEYS && expiring <= EXPECTED_TTL_FRACTION * keys).then(
+        || {
             let title = format!(
                 "{:.0}% of its keys have no TTL: a stale value can stay forever",
                 100.0 * (1.0 - expiring / keys)
             );
             node.diagnostic(RULE, title).help("set a TTL where the application writes them")
-        })
+        },
+    )
 }

@@ -40,7 +40,7 @@ mod writes_refused;
 
 use cachewright_diagnostic::{Diagnostic, Level, Rule, RuleGroup};
 
-use super::MeasuredNode;
+use super::{MeasuredNode, MeasuredSet};
 
 const MB: f64 = 1024.0 * 1024.0;
 
@@ -49,7 +49,7 @@ pub(super) struct NodeCheck {
     pub(super) rule: &'static Rule,
     category: &'static str,
     /// Takes a node, and all measured nodes of its deployment.
-    pub(super) run: fn(&MeasuredNode<'_>, &[MeasuredNode<'_>]) -> Option<Diagnostic>,
+    pub(super) run: fn(&MeasuredNode<'_>, &MeasuredSet<'_>) -> Option<Diagnostic>,
 }
 
 inventory::collect!(NodeCheck);

@@ -3,23 +3,21 @@
 use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
-use crate::MeasuredNode;
+use crate::{MeasuredNode, MeasuredSet};
 
 rule!("no-quorum", group: Health, level: Warning, category: "availability", check: check_with_peers);
 
-fn check_with_peers(node: &MeasuredNode<'_>, set: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
-    let (name, _) =
-        node.sentinel()?.peers.iter().find(|(_, peers)| {
-            peers.quorum_check.as_ref().is_err_and(|reason| reason.has_code("NOQUORUM"))
-        })?;
+fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    let (name, monitored) = node
+        .monitors()
+        .find(|(_, monitored)| monitored.quorum_error().is_some_and(|error| error.has_code("NOQUORUM")))?;
     let title =
         format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover");
-    let fields = node.sentinel()?.monitored.as_ref().ok().and_then(|monitored| monitored.get(name));
-    let number = |field: &str| fields?.get(field)?.parse::<usize>().ok();
-    let (known, quorum) = (number("num-other-sentinels").map(|others| others + 1), number("quorum"));
-    let running = set.iter().filter(|other| other.sentinel().is_some()).count();
+    let (known, quorum) =
+        (monitored.other_sentinels.map(|others| others.saturating_add(1)), monitored.quorum);
+    let running = set.nodes.iter().filter(|other| other.is_sentinel()).count();
     // Without a spec, a node that is down may be any kind of server.
-    let down = set.iter().filter(|other| other.is_down() && other.spec_node.is_some());
+    let down = set.nodes.iter().filter(|other| other.is_down() && other.spec_node.is_some());
     let down: Vec<String> = down.map(MeasuredNode::full_name).collect();
     let help = match known.zip(quorum) {
         _ if !down.is_empty() => format!("start {}", down.join(", ")),

@@ -1,20 +1,19 @@
 //! Detects a primary without an online replica, if the spec declares replicas or other shards have them.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::cluster_nodes;
 use cachewright_model::Deployment;
 
 use super::rule;
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("no-replica", group: Health, level: Warning, category: "replication");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    if node.role() != LiveRole::Primary || node.replicas().next().is_some() {
+    if !node.is_primary() || node.online_replicas().next().is_some() {
         return None;
     }
     let expects_replicas = node.deployment().map(Deployment::has_replicas).or_else(|| {
-        let cluster = cluster_nodes(node.server()?.cluster_nodes.as_ref()?.as_ref().ok()?)?;
+        let cluster = node.observed()?.cluster_nodes()?.all();
         Some(cluster.iter().any(|other| other.primary_id.is_some()))
     })?;
     expects_replicas.then(|| {

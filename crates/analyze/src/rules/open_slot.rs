@@ -1,16 +1,16 @@
 //! Detects a slot that stays half migrated.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{NodeState, Reading, cluster_nodes};
+use cachewright_live::{Observed, Reading};
 
 use super::rule;
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("open-slot", group: Health, level: Warning, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     // From Valkey 8.0, replicas repeat the open slots of their primary.
-    if node.role() != LiveRole::Primary {
+    if !node.is_primary() {
         return None;
     }
     let before = open_slots(&node.first_reading);
@@ -23,7 +23,6 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
 }
 
 fn open_slots(reading: &Reading) -> Vec<u16> {
-    let NodeState::Server(state) = &reading.state else { return Vec::new() };
-    let nodes = state.cluster_nodes.iter().flatten().filter_map(|text| cluster_nodes(text)).flatten();
-    nodes.flat_map(|node| node.open_slots).map(|open| open.slot).collect()
+    let nodes = reading.state.observed().and_then(Observed::cluster_nodes);
+    nodes.into_iter().flat_map(|nodes| &nodes.myself().open_slots).map(|open| open.slot).collect()
 }

@@ -4,7 +4,6 @@ use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
 use crate::MeasuredNode;
-use crate::node::subfield;
 
 rule!("resync-loop", group: Health, level: Warning, category: "replication");
 
@@ -14,12 +13,11 @@ const MIN_EXTRA_SYNCS: f64 = 3.0;
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (syncs, replicas) = (node.info_number("sync_full")?, node.info_number("connected_slaves")?);
     // `redis-cli --rdb` also counts as a full sync. It has no port, and never asks for a partial one.
-    let mut lines = (0..).map_while(|number| node.info_field(&format!("slave{number}")));
-    let is_copying = |line: &str| subfield::<u16>(line, "port") > Some(0) && !line.contains("state=online");
+    let is_copying = node.observed()?.replicas().iter().any(|replica| replica.port > 0 && !replica.is_online);
     let has_failures = ["sync_partial_err", "client_output_buffer_limit_disconnections"]
         .iter()
         .any(|counter| node.info_number(counter) > Some(0.0));
-    let is_syncing = lines.any(is_copying) || has_failures && node.has_grown("sync_full");
+    let is_syncing = is_copying || has_failures && node.has_grown("sync_full");
     (is_syncing && syncs >= replicas + MIN_EXTRA_SYNCS).then(|| {
         let title = format!("a replica is copying all data again: {syncs} full syncs since the start");
         let help = if node.info_number("client_output_buffer_limit_disconnections") > Some(0.0) {

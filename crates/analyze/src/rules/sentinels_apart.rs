@@ -3,17 +3,16 @@
 use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
-use crate::MeasuredNode;
+use crate::{MeasuredNode, MeasuredSet};
 
 rule!("sentinels-apart", group: Health, level: Warning, category: "availability", check: check_with_peers);
 
-fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
-    node.sentinel()?.monitored.as_ref().ok()?.iter().find_map(|(name, fields)| {
-        let known: usize = fields.get("num-other-sentinels")?.parse().ok()?;
-        let monitoring = peers.iter().filter_map(|peer| peer.sentinel()?.monitored.as_ref().ok()?.get(name));
+fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    node.monitors().find_map(|(name, monitored)| {
+        let known = monitored.other_sentinels?;
+        let monitoring = set.nodes.iter().filter_map(|peer| peer.observed()?.monitor(name));
         // Two sets can use the same name for different primaries.
-        let monitoring = monitoring
-            .filter(|other| ["ip", "port"].iter().all(|field| other.get(*field) == fields.get(*field)));
+        let monitoring = monitoring.filter(|other| other.primary.address() == monitored.primary.address());
         let others = monitoring.count().checked_sub(1).filter(|others| known < *others)?;
         let title = format!(
             "it knows only {known} of the {others} other sentinels of `{name}`, so a failover may fail"

@@ -4,7 +4,6 @@ use cachewright_diagnostic::Diagnostic;
 
 use super::rule;
 use crate::MeasuredNode;
-use crate::node::subfield;
 
 rule!("slow-commands", group: Tuning, level: Info, category: "performance");
 
@@ -17,9 +16,8 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     // Operators and replicas send these, not applications.
     const ADMIN_COMMANDS: [&str; 9] =
         ["bgrewriteaof", "bgsave", "cluster", "config", "info", "migrate", "psync", "save", "sync"];
-    let commands = node.info_fields().filter_map(|(name, line)| {
-        let (name, calls, time) =
-            (name.strip_prefix("cmdstat_")?, subfield::<f64>(line, "calls")?, subfield::<f64>(line, "usec")?);
+    let commands = node.observed()?.counters.commands.iter().filter_map(|(name, stats)| {
+        let (name, calls, time) = (name.as_str(), stats.calls as f64, stats.microseconds as f64);
         let is_slow = calls >= MIN_CALLS
             && time / calls >= SLOW_MICROSECONDS
             && !ADMIN_COMMANDS.contains(&name.split('|').next()?);

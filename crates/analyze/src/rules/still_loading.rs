@@ -9,8 +9,8 @@ use crate::MeasuredNode;
 rule!("still-loading", group: Health, level: Error, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let is_loading =
-        node.info_field_is("loading", "1") || node.error().and_then(Error::code) == Some("LOADING");
+    let is_loading = node.observed().is_some_and(|observed| observed.is_loading)
+        || node.error().and_then(Error::code) == Some("LOADING");
     let done =
         node.info_number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();
     is_loading.then(|| {

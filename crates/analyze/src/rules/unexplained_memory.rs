@@ -35,21 +35,24 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     })
 }
 
-/// The largest keys in lines such as `db0_distrib_lists_items:2=10,512K=1` (Redis 8.0), if they are big.
+/// The largest keys in `INFO keysizes` (Redis 8.0), if they are big.
 fn largest_class(node: &MeasuredNode<'_>) -> Option<String> {
-    let classes = node.info_fields().filter_map(|(name, line)| {
-        let (key_type, unit) = name.split_once("_distrib_")?.1.split_once('_')?;
-        let (size, count) = line.rsplit(',').next()?.split_once('=')?;
-        let power = ['K', 'M', 'G'].iter().position(|suffix| size.ends_with(*suffix))?;
-        let number = size[..size.len() - 1].parse::<u32>().map(u64::from).ok()? << (10 * power);
-        // In KB, if an element has 64 bytes.
-        let (weight, unit) = if unit == "items" { (64 * number, "elements") } else { (number, "bytes") };
-        let key_type = if count == "1" {
-            key_type.trim_end_matches('s').replace("hashe", "hash")
-        } else {
-            key_type.to_owned()
-        };
-        (weight >= 1024).then(|| (weight, format!("{count} {key_type} with {size} {unit} or more")))
+    const BYTES_PER_ELEMENT: u64 = 64;
+    const MIN_KEY_BYTES: u64 = 1 << 20;
+    let classes = node.observed()?.counters.largest_keys.iter().map(|keys| {
+        let factor = if keys.counts_elements { BYTES_PER_ELEMENT } else { 1 };
+        (keys.min_size.saturating_mul(factor), keys)
     });
-    classes.max().map(|(_, text)| text)
+    let (_, keys) = classes.filter(|(bytes, _)| *bytes >= MIN_KEY_BYTES).max_by_key(|(bytes, _)| *bytes)?;
+    let key_type = if keys.count == 1 {
+        keys.key_type.trim_end_matches('s').replace("hashe", "hash")
+    } else {
+        keys.key_type.clone()
+    };
+    let (shift, suffix) = [(30_u32, "G"), (20, "M")]
+        .into_iter()
+        .find(|(shift, _)| keys.min_size >> shift > 0)
+        .unwrap_or((10, "K"));
+    let unit = if keys.counts_elements { "elements" } else { "bytes" };
+    Some(format!("{} {key_type} with {}{suffix} {unit} or more", keys.count, keys.min_size >> shift))
 }

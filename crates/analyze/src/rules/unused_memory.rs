@@ -4,7 +4,7 @@ use cachewright_diagnostic::Diagnostic;
 use cachewright_servers::value::format_bytes;
 
 use super::{MB, ceil_megabytes, rule};
-use crate::{LiveRole, MeasuredNode};
+use crate::MeasuredNode;
 
 rule!("unused-memory", group: Tuning, level: Hint, category: "memory");
 
@@ -23,10 +23,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         node.info_number("uptime_in_days")?,
         node.used_and_max_memory()?,
     );
-    (node.role() == LiveRole::Primary
-        && days >= MIN_UPTIME_DAYS
-        && limit >= MIN_LIMIT
-        && peak < MAX_PEAK_FRACTION * limit)
+    (node.is_primary() && days >= MIN_UPTIME_DAYS && limit >= MIN_LIMIT && peak < MAX_PEAK_FRACTION * limit)
         .then(|| {
             let title =
                 format!("in {days} days, it used at most {} of {}", format_bytes(peak), format_bytes(limit));

@@ -12,18 +12,12 @@ rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
 const MIN_WASTED_FRACTION: f64 = 0.15;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let bytes = |chunks: &str| -> f64 {
-        let classes = node.info_fields().filter_map(|(name, _)| name.strip_suffix(":chunk_size"));
-        classes
-            .filter_map(|class| {
-                Some(
-                    node.info_number(&format!("{class}:chunk_size"))?
-                        * node.info_number(&format!("{class}:{chunks}"))?,
-                )
-            })
-            .sum()
-    };
-    let (rounding, free) = (bytes("used_chunks") - node.info_number("bytes")?, bytes("free_chunks"));
+    let (mut used, mut free) = (0.0, 0.0);
+    for class in &node.observed()?.counters.slab_classes {
+        used += class.chunk_bytes as f64 * class.used_chunks as f64;
+        free += class.chunk_bytes as f64 * class.free_chunks as f64;
+    }
+    let rounding = used - node.info_number("bytes")?;
     let threshold = MIN_WASTED_FRACTION * node.info_number("limit_maxbytes")?;
     if rounding >= threshold {
         let title =

@@ -4,8 +4,8 @@ use cachewright_diagnostic::Diagnostic;
 use cachewright_live::Reading;
 
 use super::rule;
+use crate::MeasuredNode;
 use crate::node::number;
-use crate::{LiveRole, MeasuredNode};
 
 rule!("writes-paused", group: Health, level: Error, category: "availability");
 
@@ -26,7 +26,7 @@ const BLOCKING_ON_KEYS: [&str; 10] = [
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let throughout = |holds: fn(&Reading) -> bool| holds(&node.first_reading) && holds(&node.last_reading);
     // Valkey reports it from 8.1 on. Elsewhere, it only shows in clients that wait for no other reason.
-    let (is_paused, title) = if node.info_field("paused_actions").is_some() {
+    let (is_paused, title) = if node.observed()?.is_paused.is_some() {
         (throughout(reports_pause), "writes are paused")
     } else {
         let has_no_writes = node.rate_per_second("rdb_changes_since_last_save") == Some(0.0);
@@ -36,18 +36,17 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         )
     };
     let help = "a switch of the primary pauses them for seconds; if none is running, `CLIENT UNPAUSE` ends the pause";
-    (is_paused && node.role() == LiveRole::Primary).then(|| node.diagnostic(RULE, title).help(help))
+    (is_paused && node.is_primary()).then(|| node.diagnostic(RULE, title).help(help))
 }
 
 fn reports_pause(reading: &Reading) -> bool {
-    let actions = reading.state.info_fields().and_then(|fields| fields.get("paused_actions"));
-    actions.is_some_and(|actions| actions != "none")
+    reading.state.observed().is_some_and(|observed| observed.is_paused == Some(true))
 }
 
 /// Whether clients are blocked, but neither on keys nor on replicas.
 fn has_waiting_clients(reading: &Reading) -> bool {
     let has_run = |command: &str| {
-        reading.state.info_fields().is_some_and(|fields| fields.contains_key(&format!("cmdstat_{command}")))
+        reading.state.observed().is_some_and(|observed| observed.counters.commands.contains_key(command))
     };
     // Only 7.2 and later count the keys.
     let waits_for_keys = number(reading, "total_blocking_keys")

@@ -14,7 +14,7 @@ use super::fleet::{Fleet, in_parallel};
 use super::host::{Host, HostError};
 use super::node::DeclaredNode;
 use crate::change::{Risk, ServerCommand, monitor_commands};
-use crate::plan::{Group, GroupKind, Member, Operation, RestartReason, Step, UnitState};
+use crate::plan::{Group, GroupKind, Member, ObservedNode, Operation, RestartReason, Step, UnitState};
 
 /// Longer than the timeout of `MIGRATE`, and than a server's wait for its replicas in `CLUSTER SETSLOT`.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -219,10 +219,12 @@ impl<'a> Fleet<'a> {
             |(server, deployment)| {
                 let port = match server.node {
                     Some(node) => deployment.replication_port(node.node()),
-                    None if deployment.tls.is_some_and(|tls| tls.replication) => *server.ports.last()?,
-                    None => *server.ports.first()?,
+                    None if deployment.tls.is_some_and(|tls| tls.replication) => {
+                        *server.addresses.ports.last()?
+                    }
+                    None => *server.addresses.ports.first()?,
                 };
-                Some((server.hosts.first()?.clone(), port.to_string()))
+                Some((server.addresses.hosts.first()?.clone(), port.to_string()))
             },
         );
         address.ok_or_else(|| StepError::NotConnected(name.to_owned()))
@@ -242,7 +244,7 @@ impl<'a> Fleet<'a> {
         // A takeover: the server must keep its role, and find the data files that it has now.
         if on_host.foreign_unit.is_some() {
             if node.node.deployment.is_sentinel() {
-                return String::from_utf8(node.read(server.field("config_file")?)?).ok();
+                return String::from_utf8(node.read(server.config_file()?)?).ok();
             }
             let line = |name: &&str| match server.setting(name)? {
                 value if *name == "save" && !value.is_empty() => Some(format!("save {value}\n")),
@@ -285,7 +287,7 @@ impl<'a> Fleet<'a> {
         replaces: Option<&str>,
     ) -> Result<(), StepError> {
         let (group, name) = (node.node.group_dir(), &node.node.id().0);
-        let own_file = self.observed(&group, name).and_then(|server| server.field("config_file"));
+        let own_file = self.observed(&group, name).and_then(ObservedNode::config_file);
         if replaces.is_some() && node.node.deployment.is_server() {
             self.send_and_save(&group, name, Vec::new())?;
         }
@@ -360,10 +362,10 @@ impl<'a> Fleet<'a> {
         let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
         let ip = announced
             .into_iter()
-            .chain(&server.hosts)
+            .chain(&server.addresses.hosts)
             .find(|host| host.parse::<IpAddr>().is_ok())
-            .unwrap_or(&server.hosts[0]);
-        let ports = declared.as_ref().map_or([server.ports.last().copied(), None], |declared| {
+            .unwrap_or(&server.addresses.hosts[0]);
+        let ports = declared.as_ref().map_or([server.addresses.ports.last().copied(), None], |declared| {
             [Some(declared.port), declared.bus_port]
         });
         Ok([ip.clone()].into_iter().chain(ports.iter().flatten().map(u16::to_string)).collect())

@@ -14,7 +14,7 @@ use super::node::DeclaredNode;
 use super::observe::Leftover;
 use super::secrets::{self, NodeSecrets};
 use super::{Error, HostProblem};
-use crate::plan::{Group, Observed};
+use crate::plan::{Group, ObservedNode};
 
 /// A group and a member of it.
 pub(super) type MemberKey = (String, String);
@@ -35,7 +35,7 @@ pub struct Fleet<'a> {
     /// The ways to connect to each of `nodes`, the most likely first.
     pub(super) logins: Vec<Result<Vec<ConnectOptions>, cachewright_live::Error>>,
 
-    pub(super) observed: Vec<Observed<'a>>,
+    pub(super) observed: Vec<ObservedNode<'a>>,
     /// The way that worked.
     pub(super) connections: BTreeMap<MemberKey, ConnectOptions>,
     /// The host and unit of each member that is no longer declared.
@@ -191,7 +191,7 @@ impl<'a> Fleet<'a> {
         self.nodes.iter().find(|node| node.node.id().0 == name && node.node.group_dir() == group)
     }
 
-    pub(super) fn observed(&self, group: &str, name: &str) -> Option<&Observed<'a>> {
+    pub(super) fn observed(&self, group: &str, name: &str) -> Option<&ObservedNode<'a>> {
         self.observed.iter().find(|server| server.name == name && server.group == group)
     }
 

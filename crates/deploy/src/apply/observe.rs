@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_live::{
-    Address, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Timeouts, connect_options,
-    declared_address, observe_node, run_concurrently,
+    Address, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, KnownAddresses, NodeState,
+    Observed, Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
 };
 use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
@@ -18,7 +18,7 @@ use super::fleet::{Fleet, in_parallel, related_groups};
 use super::host::{Host, HostError};
 use super::node::DeclaredNode;
 use crate::change::{self, DriftContext};
-use crate::plan::{self, Observed, OnHost, UnitState};
+use crate::plan::{self, ObservedNode, OnHost, UnitState};
 
 /// A state, and the options with which it was read.
 type Reading = (NodeState, Option<ConnectOptions>);
@@ -102,7 +102,7 @@ impl Probe<'_> {
         node: &DeclaredNode<'_>,
         ways: &Result<Vec<ConnectOptions>, cachewright_live::Error>,
         is_direct: bool,
-        previous: Option<&Observed<'_>>,
+        previous: Option<&ObservedNode<'_>>,
     ) -> Result<(Reading, Option<OnHost>), HostError> {
         let host = node.host.as_deref();
         // An address from `--via` is meant for this machine, so it is not reached through the host.
@@ -122,27 +122,21 @@ impl Probe<'_> {
         if let Some((previous, on_host)) =
             previous.and_then(|server| Some((server, server.on_host.as_ref()?)))
             && on_host.unit == UnitState::Active
-            && previous.state.info_fields().is_some()
+            && let Some(before) = previous.state.observed()
         {
             let reading = read(Some(on_host))?;
-            let field = |name: &str| reading.0.info_fields()?.get(name).map(String::as_str);
-            if ["run_id", "pid", "master_host", "master_port"]
-                .iter()
-                .all(|name| field(name) == previous.field(name))
-            {
+            if reading.0.observed().is_some_and(|now| has_same_process_and_role(before, now)) {
                 return Ok((reading, Some(on_host.clone())));
             }
         }
         // The host first: if the unit changes in between, the result is "busy" and not "stopped".
         let mut on_host = host.map(|host| node.inspect(host)).transpose()?;
         let reading = read(on_host.as_ref())?;
-        let pid =
-            reading.0.info_fields().and_then(|fields| fields.get("process_id").or_else(|| fields.get("pid")));
-        if let (Some(host), Some(on_host), Some(pid)) =
-            (host, &mut on_host, pid.filter(|pid| pid.parse::<u32>().is_ok()))
+        let pid = reading.0.observed().and_then(|observed| observed.process_id);
+        if let (Some(host), Some(on_host), Some(pid)) = (host, &mut on_host, pid)
             && on_host.unit == UnitState::Stopped
         {
-            on_host.foreign_unit = host.unit_of(pid)?;
+            on_host.foreign_unit = host.unit_of(&pid.to_string())?;
             // The process may be our own, if the unit has started since the inspection.
             if host.unit(&node.layout.unit)?.state != UnitState::Stopped {
                 on_host.unit = UnitState::Changing;
@@ -212,7 +206,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// Makes the next observation inspect these nodes' hosts again.
-    pub(super) fn forget_inspections(&mut self, is_outdated: impl Fn(&Observed<'_>) -> bool) {
+    pub(super) fn forget_inspections(&mut self, is_outdated: impl Fn(&ObservedNode<'_>) -> bool) {
         self.observed
             .iter_mut()
             .filter(|server| is_outdated(server))
@@ -228,7 +222,7 @@ impl<'a> Fleet<'a> {
         self.leftovers.retain(|(group, _), _| !is_due(group));
         self.observe_declared(&is_due, &previous)?;
         self.observe_undeclared(&is_due)?;
-        let position = |server: &Observed<'_>| {
+        let position = |server: &ObservedNode<'_>| {
             self.nodes
                 .iter()
                 .position(|node| node.node.group_dir() == server.group && node.node.id().0 == server.name)
@@ -242,14 +236,14 @@ impl<'a> Fleet<'a> {
     fn observe_declared(
         &mut self,
         is_due: &dyn Fn(&String) -> bool,
-        previous: &[Observed<'_>],
+        previous: &[ObservedNode<'_>],
     ) -> Result<(), Error> {
         let (probe, model, overrides) = (self.probe(), self.model, &self.access.address_overrides);
         let due: Vec<_> =
             self.nodes.iter().zip(&self.logins).filter(|(node, _)| is_due(&node.node.group_dir())).collect();
         let results = in_parallel(&due, self.access.concurrency, |(node, ways)| {
             let is_direct = overrides.contains_key(&declared_address(model, &node.node).to_string());
-            let is_same = |server: &&Observed<'_>| {
+            let is_same = |server: &&ObservedNode<'_>| {
                 server.node.is_some_and(|other| std::ptr::eq(other.node(), node.node.node()))
             };
             probe.declared(node, ways, is_direct, previous.iter().find(is_same))
@@ -262,17 +256,20 @@ impl<'a> Fleet<'a> {
                 now: time::OffsetDateTime::now_utc(),
             };
             let mut server = match change::compare_alone(model, &node.node, &state, &context) {
-                Ok(changes) => Observed::new(model, node.node, state, changes),
-                Err(error) => Observed::new(model, node.node, NodeState::Unknown(error), Vec::new()),
+                Ok(changes) => ObservedNode::new(model, node.node, state, changes),
+                Err(error) => ObservedNode::new(model, node.node, NodeState::Unknown(error), Vec::new()),
             };
             let password =
                 node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
             server.accepts_requirepass =
                 password.is_some_and(|password| accepts(&server.state, &sha256_hex(&password.0)));
-            server.hosts.extend(self.addresses.get(&server.hosts[0]).cloned().unwrap_or_default());
+            server
+                .addresses
+                .hosts
+                .extend(self.addresses.get(&server.addresses.hosts[0]).cloned().unwrap_or_default());
             self.connections
                 .extend(options.map(|options| ((server.group.clone(), server.name.clone()), options)));
-            self.observed.push(Observed { is_selected: node.is_selected, on_host, ..server });
+            self.observed.push(ObservedNode { is_selected: node.is_selected, on_host, ..server });
         }
         Ok(())
     }
@@ -284,9 +281,10 @@ impl<'a> Fleet<'a> {
             let peers = server
                 .cluster_nodes()
                 .into_iter()
+                .flat_map(ClusterNodes::all)
                 .filter(|node| !node.host.is_empty())
-                .map(|node| (node.host, node.port));
-            let in_cluster = server.server().is_some_and(|state| state.cluster_nodes.is_some());
+                .map(|node| (node.host.clone(), node.port));
+            let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
             let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
             let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
             trusted.extend(peers.chain(upstream).map(|address| (server.group.clone(), address)));
@@ -297,7 +295,7 @@ impl<'a> Fleet<'a> {
         for (host, port) in trusted.iter().map(|(_, address)| address).chain(&reported) {
             let is_open = self.hosts.contains_key(host)
                 || self.addresses.values().any(|addresses| addresses.contains(host));
-            if is_open || self.observed.iter().any(|server| server.is_at(host, *port)) {
+            if is_open || self.observed.iter().any(|server| server.addresses.contains(host, *port)) {
                 continue;
             }
             if let Some(connect) = self.connector {
@@ -311,7 +309,11 @@ impl<'a> Fleet<'a> {
         }
 
         for (group, (host, port)) in trusted {
-            if !self.observed.iter().any(|server| server.group == group && server.is_at(&host, port)) {
+            if !self
+                .observed
+                .iter()
+                .any(|server| server.group == group && server.addresses.contains(&host, port))
+            {
                 let server = undeclared(group, format!("{host}:{port}"), vec![host], vec![port]);
                 let server = self
                     .read_undeclared(server)
@@ -404,7 +406,7 @@ impl<'a> Fleet<'a> {
             .into_iter()
             .chain(self.addresses.get(&address).cloned().unwrap_or_else(|| host.resolve(&address)))
             .collect();
-        let mut server = Observed {
+        let mut server = ObservedNode {
             is_selected,
             on_host: Some(OnHost { unit: state, ..OnHost::default() }),
             ..undeclared(group, name, hosts, ports)
@@ -418,7 +420,7 @@ impl<'a> Fleet<'a> {
     }
 
     /// Logs in as on the declared servers of its deployment. Without a role in it, only its unit matters.
-    fn read_undeclared(&mut self, mut server: Observed<'a>) -> Result<Observed<'a>, HostError> {
+    fn read_undeclared(&mut self, mut server: ObservedNode<'a>) -> Result<ObservedNode<'a>, HostError> {
         let peers = self.nodes.iter().zip(&self.logins).filter(|(node, _)| {
             node.node.group_dir() == server.group && !node.node.deployment.is_standalone()
         });
@@ -426,10 +428,14 @@ impl<'a> Fleet<'a> {
             return Ok(server);
         };
         let moved = |way: &ConnectOptions| {
-            let port = if way.tls.is_some() { server.ports.last() } else { server.ports.first() };
-            way.at(&server.hosts[0], port.copied().unwrap_or_default())
+            let port = if way.tls.is_some() {
+                server.addresses.ports.last()
+            } else {
+                server.addresses.ports.first()
+            };
+            way.at(&server.addresses.hosts[0], port.copied().unwrap_or_default())
         };
-        let host = self.hosts.get(&server.hosts[0]).and_then(Option::as_deref);
+        let host = self.hosts.get(&server.addresses.hosts[0]).and_then(Option::as_deref);
         let (state, options) =
             self.probe().read(&peer.node, &ways.iter().map(moved).collect::<Vec<_>>(), host)?;
         server.state = state;
@@ -439,15 +445,19 @@ impl<'a> Fleet<'a> {
     }
 }
 
-fn undeclared<'m>(group: String, name: String, hosts: Vec<String>, ports: Vec<u16>) -> Observed<'m> {
+fn has_same_process_and_role(before: &Observed, now: &Observed) -> bool {
+    let upstream = |observed: &Observed| observed.upstream().map(Upstream::address);
+    before.run_id == now.run_id && before.process_id == now.process_id && upstream(before) == upstream(now)
+}
+
+fn undeclared<'m>(group: String, name: String, hosts: Vec<String>, ports: Vec<u16>) -> ObservedNode<'m> {
     let state = NodeState::Unknown(cachewright_live::Error::Unsupported("it is not in the spec".to_owned()));
-    Observed {
+    ObservedNode {
         group,
         name,
         node: None,
         is_selected: false,
-        hosts,
-        ports,
+        addresses: KnownAddresses { hosts, ports },
         state,
         changes: Vec::new(),
         accepts_requirepass: false,

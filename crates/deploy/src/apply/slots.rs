@@ -85,14 +85,9 @@ impl Fleet<'_> {
             .connections
             .get(&(group.name.clone(), to.to_owned()))
             .and_then(|options| options.login.as_ref());
-        let fields = self
-            .observed(&group.name, from)
-            .and_then(|server| server.state.info_fields())
-            .into_iter()
-            .flatten();
-        let databases = fields
-            .filter_map(|(name, _)| name.strip_prefix("db")?.parse().ok())
-            .filter(|number: &u32| *number > 0);
+        let observed = self.observed(&group.name, from).and_then(|server| server.state.observed());
+        let databases = observed.into_iter().flat_map(|observed| observed.counters.databases.keys().copied());
+        let databases = databases.filter(|number| *number > 0);
         let [keys]: [u64; 1] = decode(source[0].pipeline([["DBSIZE"]])?)?;
         let bytes = group.member(from).map_or(0, |member| member.data.dataset_size);
         let mut migration = Migration {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
-use cachewright_live::cluster_nodes;
+use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
@@ -39,13 +39,9 @@ fn poll(
     Ok(true)
 }
 
-fn replication_field(client: &mut RedisClient, name: &str) -> Result<String, StepError> {
-    let text = client.query_strings(&["INFO", "replication"])?.concat();
-    Ok(text
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
-        .unwrap_or_default()
-        .to_owned())
+/// Fails if the offset is unknown: as 0, it would make any replica seem to have caught up.
+fn offset(client: &mut RedisClient) -> Result<u64, StepError> {
+    Ok(client.replication()?.offset.ok_or(ClientError::Malformed("INFO replication"))?)
 }
 
 /// Delays Ctrl-C until `work` is done. Half a switchover loses nothing, but stalls clients until Sentinel notices.
@@ -83,10 +79,6 @@ impl Fleet<'_> {
         }
         let (mut old, mut new) = (self.client(&group.name, from)?, self.client(&group.name, to)?);
         // After a full sync, a replica counts as online up to a second before it gets writes. Clients need not wait for that.
-        let offset = |client: &mut RedisClient| {
-            replication_field(client, "master_repl_offset")
-                .map(|text| text.parse::<u64>().unwrap_or_default())
-        };
         let written = offset(&mut old)?;
         poll(HANDOVER_TIMEOUT, || Ok(offset(&mut new)? >= written))?;
         if group.is_cluster() {
@@ -172,23 +164,19 @@ impl Fleet<'_> {
 fn hand_over(old: &mut RedisClient, (host, port): &(String, u16), to: &str) -> Result<(), StepError> {
     old.command(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS])?;
     // The timeout does not cover a replica that stops answering after it has caught up.
-    if !poll(HANDOVER_TIMEOUT, || Ok(replication_field(old, "master_failover_state")? == "no-failover"))? {
+    if !poll(HANDOVER_TIMEOUT, || Ok(old.replication()?.is_handing_over == Some(false)))? {
         old.command(&["FAILOVER", "ABORT"])?;
     }
-    if replication_field(old, "role")? == "master" {
-        Err(StepError::SwitchoverAborted(to.to_owned()))
-    } else {
-        Ok(())
-    }
+    if old.replication()?.is_primary() { Err(StepError::SwitchoverAborted(to.to_owned())) } else { Ok(()) }
 }
 
 fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Result<(), StepError> {
     new.command(&["CLUSTER", "FAILOVER"])?;
-    if !poll(HANDOVER_TIMEOUT, || Ok(replication_field(new, "role")? == "master"))? {
+    if !poll(HANDOVER_TIMEOUT, || Ok(new.replication()?.is_primary()))? {
         return Err(StepError::SwitchoverAborted(to.to_owned()));
     }
     // Redis 6.2 keeps its clients paused for ten seconds. Redis 6.0 does not, and lacks the command.
-    if poll(HANDOVER_TIMEOUT, || Ok(replication_field(old, "role")? != "master"))? {
+    if poll(HANDOVER_TIMEOUT, || Ok(!old.replication()?.is_primary()))? {
         let _ = old.command(&["CLIENT", "UNPAUSE"]);
     }
     Ok(())
@@ -196,11 +184,7 @@ fn hand_over_shard(old: &mut RedisClient, new: &mut RedisClient, to: &str) -> Re
 
 /// The other replicas of a shard follow its new primary by themselves, but rarely one stays with the old one (seen on Redis 8.8).
 fn follow(replica: &mut RedisClient, primary_id: &str) -> Result<(), StepError> {
-    let is_following = || {
-        let nodes =
-            cluster_nodes(&replica.query_strings(&["CLUSTER", "NODES"])?.concat()).unwrap_or_default();
-        Ok(nodes.iter().any(|node| node.has_flag("myself") && node.primary_id.as_deref() == Some(primary_id)))
-    };
+    let is_following = || Ok(replica.cluster_nodes()?.myself().primary_id.as_deref() == Some(primary_id));
     if !poll(HANDOVER_TIMEOUT, is_following)? {
         replica.command(&["CLUSTER", "REPLICATE", primary_id])?;
     }
@@ -214,6 +198,6 @@ fn demote_and_promote(
     (host, port): &(String, String),
 ) -> Result<(), StepError> {
     old.command(&["REPLICAOF", host, port])?;
-    poll(DRAIN_TIMEOUT, || Ok(replication_field(new, "master_link_status")? != "up"))?;
+    poll(DRAIN_TIMEOUT, || Ok(!new.replication()?.upstream.is_some_and(|upstream| upstream.is_up)))?;
     Ok(new.command(&["REPLICAOF", "NO", "ONE"]).map(drop)?)
 }

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{Identity, LiveSettings, MemcachedState, NodeState, SentinelState, ServerState};
+use cachewright_live::{
+    Identity, Instance, LiveSettings, MemcachedState, Monitored, NodeState, Observed, SentinelState,
+    ServerState,
+};
 use cachewright_model::{
     AnyNode, Deployment, ExpectedValue, Model, Node, NodeKind, Setting, readable_config,
 };
@@ -40,8 +43,8 @@ pub(crate) fn expected(
             // Defaults differ between versions.
             let rows = memcached::expected_stats(node, deployment.target.versions.last).into_iter();
             let settings = Some(rows.map(|(name, row)| (name.to_owned(), row.printed)).collect());
-            let stats = BTreeMap::new();
-            NodeState::Memcached(Box::new(MemcachedState { stats, settings, certificate: None, identity }))
+            let observed = Observed::default();
+            NodeState::Memcached(Box::new(MemcachedState { observed, settings, certificate: None, identity }))
         }
     }
 }
@@ -71,11 +74,9 @@ fn expected_server_state(
         settings.extend(names.map(|name| (name, printed.clone())));
     }
     ServerState {
-        info: BTreeMap::new(),
+        observed: Observed::default(),
         settings: Ok(settings.into_iter().collect()),
         users: Ok(Sensitive(Vec::new())),
-        cluster_nodes: None,
-        cluster_info: None,
         certificate: None,
         identity,
     }
@@ -107,12 +108,7 @@ fn expected_sentinel_state(
     for (deployment, primary, monitor) in model.monitored_deployments(set) {
         let Some(primary) = deployment.nodes.get(primary) else { continue };
         let (host, port) = roles::monitored_address(model, deployment, primary);
-        let mut fields = BTreeMap::from([
-            ("ip".to_owned(), host),
-            ("port".to_owned(), port.to_string()),
-            ("flags".to_owned(), "master".to_owned()),
-            ("quorum".to_owned(), monitor.quorum.value.to_string()),
-        ]);
+        let mut fields = BTreeMap::from([("quorum".to_owned(), monitor.quorum.value.to_string())]);
         for (directive, facts) in supported_directives()
             .filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
         {
@@ -121,12 +117,12 @@ fn expected_sentinel_state(
                 .entry(facts.name.to_owned())
                 .or_insert_with(|| value_or_default(declared, facts).to_owned());
         }
-        monitored.insert(monitor.master_name.clone(), fields);
+        let primary = Instance { host, port, ..Instance::default() };
+        let state = Monitored { primary, quorum: None, other_sentinels: None, options: fields, peers: None };
+        monitored.insert(monitor.master_name.clone(), state);
     }
     SentinelState {
-        info: BTreeMap::new(),
-        monitored: Ok(monitored),
-        peers: BTreeMap::new(),
+        observed: Observed { monitored: Some(Ok(monitored)), ..Observed::default() },
         settings: Ok(settings.into_iter().collect::<LiveSettings>()),
         users: Ok(Sensitive(Vec::new())),
         certificate: None,

@@ -45,7 +45,9 @@ pub(super) fn compare(deployment: &Deployment, node: &Node, reported: &Memcached
         None => {
             let rows: BTreeMap<String, String> = STATS_FALLBACK
                 .iter()
-                .filter_map(|(stat, row)| Some(((*row).to_owned(), reported.stats.get(*stat)?.clone())))
+                .filter_map(|(stat, row)| {
+                    Some(((*row).to_owned(), reported.observed.counters.integer(stat)?.to_string()))
+                })
                 .collect();
             let known = expected.values().filter(|row| rows.contains_key(row.name));
             differences.extend(known.filter_map(|row| comparison.difference(row, &rows)));

@@ -26,7 +26,6 @@ use cachewright_live::{Error, Identity, NodeState};
 use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 
 pub(crate) use self::group::monitor::monitor_commands;
-pub(crate) use self::group::roles::same_host;
 pub(crate) use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::totals::DriftTotals;
@@ -144,7 +143,7 @@ pub(crate) fn compare_node(
 fn mark_duplicate_servers<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
     let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, (_, state)) in states.iter().enumerate() {
-        if let Some(run_id) = state.info_fields().and_then(|fields| fields.get("run_id")) {
+        if let Some(run_id) = state.observed().and_then(|observed| observed.run_id.as_deref()) {
             by_run_id.entry(run_id).or_default().push(index);
         }
     }

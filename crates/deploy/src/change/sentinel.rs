@@ -1,7 +1,7 @@
 //! Compares a sentinel with the model: its version, its own settings, its users, and undeclared primaries.
 
 use cachewright_diagnostic::Span;
-use cachewright_live::{Identity, LiveSettings, SentinelState};
+use cachewright_live::{Identity, LiveSettings, Monitored, SentinelState};
 use cachewright_model::{AnyNode, Deployment, Model, Node, Setting, SettingValue};
 use cachewright_servers::catalog::sentinel::{
     SentinelDirective, SentinelFacts, SentinelScope, behaviour, directives,
@@ -43,20 +43,20 @@ fn report_unknown_primaries(
     reported: &SentinelState,
     differences: &mut Vec<Change>,
 ) {
-    let monitored = match &reported.monitored {
-        Ok(monitored) => monitored,
-        Err(error) => {
+    let monitored = match &reported.observed.monitored {
+        None => return,
+        Some(Ok(monitored)) => monitored,
+        Some(Err(error)) => {
             let subject = Subject::Watch("*".to_owned());
             differences.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
             return;
         }
     };
-    for (name, fields) in monitored {
+    for (name, Monitored { primary, .. }) in monitored {
         if model.monitored_deployments(set).any(|(_, _, monitor)| monitor.master_name == *name) {
             continue;
         }
-        let field = |name: &str| fields.get(name).map_or("?", String::as_str);
-        let live = ComparedValue::Text(format!("{} {}", field("ip"), field("port")));
+        let live = ComparedValue::Text(format!("{} {}", primary.host, primary.port));
         differences.push(
             Change::new(Subject::Watch(name.clone()), ChangeClass::NotInSpec, ComparedValue::Absent, live)
                 .action(Action::Risky {

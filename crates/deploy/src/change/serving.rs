@@ -7,11 +7,10 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Why a server does not serve its clients.
 pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
-    let info = &reported.info;
-    let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
-    if field_is("loading", "1") {
-        let done = info.get("loading_loaded_perc").map_or("0", String::as_str);
-        let reason = format!("it is still loading its data ({done}% done): run `drift` again later");
+    if reported.observed.is_loading {
+        let done = reported.observed.counters.number("loading_loaded_perc");
+        let done = done.map(|percent| format!(" ({percent:.2}% done)")).unwrap_or_default();
+        let reason = format!("it is still loading its data{done}: run `drift` again later");
         return vec![Change::unreadable(Subject::State, reason)];
     }
     refused_writes(reported)

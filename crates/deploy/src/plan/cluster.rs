@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cachewright_live::Role;
 use cachewright_model::{SLOT_COUNT, Slots};
 
-use super::group::{DeclaredShard, Group, GroupKind, Member, OpenSlot, Role, Status};
+use super::group::{DeclaredShard, Group, GroupKind, Member, OpenSlot, Status};
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner, Unpredictable};
 use crate::change::Risk;

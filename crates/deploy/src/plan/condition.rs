@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::group::{Activity, Group, GroupKind, Link, Member, PeerView, Role, SentinelView, Status};
+use cachewright_live::{Link, Role};
+
+use super::group::{Activity, Group, GroupKind, Member, PeerView, SentinelView, Status};
 use super::restart::TARGET_PRIORITY;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
@@ -48,6 +50,8 @@ pub enum Problem {
     Unresponsive(String),
     #[error("is copying the data of its primary")]
     Syncing,
+    #[error("lags behind its primary")]
+    Lagging,
     #[error("is not connected to the primary")]
     LinkDown,
     #[error("is a second primary")]
@@ -78,7 +82,13 @@ impl Problem {
     /// Whether it ends by itself, after a time that grows with the amount of data.
     pub(crate) fn depends_on_data_size(&self) -> bool {
         use Activity::{Loading, StartingOrStopping};
-        matches!(self, Problem::Busy(Loading | StartingOrStopping) | Problem::Syncing | Problem::RewritingAof)
+        matches!(
+            self,
+            Problem::Busy(Loading | StartingOrStopping)
+                | Problem::Syncing
+                | Problem::Lagging
+                | Problem::RewritingAof
+        )
     }
 }
 
@@ -140,6 +150,7 @@ impl Group {
                 Role::Replica { primary, link } => {
                     let primary = primary.as_ref().and_then(|primary| self.member(primary));
                     ensure(*link != Link::Syncing, name, Problem::Syncing)?;
+                    ensure(*link != Link::Lagging, name, Problem::Lagging)?;
                     ensure(
                         *link == Link::Up && primary.is_some_and(Member::is_primary),
                         name,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_live::{Link, PrimaryClaim, Role};
 use cachewright_model::{AnyNode, Model, Shard, Slots, Topology, sentinels_dir};
 
 use super::work::Work;
@@ -89,22 +90,6 @@ pub enum Activity {
     FailingOver,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Role {
-    #[default]
-    Primary,
-    /// `primary` is `None` if that is not a member.
-    Replica { primary: Option<String>, link: Link },
-}
-
-/// The state of replication, as both sides see it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Link {
-    Down,
-    Syncing,
-    Up,
-}
-
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Data {
@@ -116,7 +101,8 @@ pub struct Data {
     pub cannot_save: bool,
     /// The current replication ID, then the previous one.
     pub history: Vec<String>,
-    pub offset: u64,
+    /// `None` if it is unknown.
+    pub offset: Option<u64>,
     /// In bytes. A limit of 0 means none.
     pub dataset_size: u64,
     pub used_memory: u64,
@@ -197,14 +183,11 @@ impl Member {
     }
 
     pub fn primary(&self) -> Option<&str> {
-        match &self.role {
-            Role::Primary => None,
-            Role::Replica { primary, .. } => primary.as_deref(),
-        }
+        self.role.primary()
     }
 
     pub(super) fn has_link(&self, state: Link) -> bool {
-        matches!(self.role, Role::Replica { link, .. } if link == state)
+        self.role.link() == Some(state)
     }
 
     pub fn slots(&self) -> impl Iterator<Item = u16> {
@@ -281,21 +264,19 @@ impl Group {
         matches!(self.kind, GroupKind::Cluster(_))
     }
 
-    /// The primary of a replicated deployment. Of several, the one that clients most likely use.
+    /// The running primary of a replicated deployment, after the steps that have been simulated. Of several, the one
+    /// with the best claim.
     pub fn primary(&self) -> Option<&Member> {
         let GroupKind::Replicated { initial_primary } = &self.kind else { return None };
-        // Clients ask the sentinels, so their votes count most. A server without keys may have just
-        // restarted, and must not win against one that has the data.
-        let rank = |member: &&Member| {
+        let claim = |member: &&Member| {
             let views = self.watchers.iter().filter_map(|watcher| watcher.view.as_ref());
-            let votes = views.filter(|view| view.primary.as_ref() == Some(&member.name)).count();
-            (
-                votes,
-                member.data.has_keys,
-                self.replicas_of(&member.name).count(),
-                member.name == *initial_primary,
-            )
+            PrimaryClaim {
+                votes: views.filter(|view| view.primary.as_ref() == Some(&member.name)).count(),
+                has_keys: member.data.has_keys,
+                replicas: self.replicas_of(&member.name).count(),
+                is_initial_primary: member.name == *initial_primary,
+            }
         };
-        self.running().filter(|member| member.is_primary()).max_by_key(rank)
+        self.running().filter(|member| member.is_primary()).max_by_key(claim)
     }
 }

@@ -17,11 +17,12 @@ mod step;
 mod tests;
 mod work;
 
+use cachewright_live::{Link, Role};
+
 pub use self::condition::Unmet;
 pub(crate) use self::condition::{Condition, Problem};
-pub use self::group::Role;
-pub(crate) use self::group::{Activity, Group, GroupKind, Link, Member, Status};
-pub(crate) use self::observed::{Observed, OnHost, UnitState, for_drift, groups};
+pub(crate) use self::group::{Activity, Group, GroupKind, Member, Status};
+pub(crate) use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use self::predicted::for_diff;
 use self::step::{Blocker, Phase};
 pub use self::step::{Operation, Step};

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_live::{Link, Role};
 use cachewright_model::{AnyNode, Model, Slots};
 use cachewright_render::{NodeLayout, client_files, start_stamp};
 use cachewright_servers::catalog::Version;
 
-use super::group::{ClusterState, Data, Group, Link, Member, PeerView, Role, SentinelView, Status, Watcher};
+use super::group::{ClusterState, Data, Group, Member, PeerView, SentinelView, Status, Watcher};
 use super::step::Blocker;
 use super::work::{Circumstances, RestartReason, Work, saves_data};
 use super::{Goal, Step, plan};

@@ -69,10 +69,15 @@ impl Planner<'_> {
         let follows_own_replica = |member: &&Member| {
             group.replicas_of(&member.name).any(|replica| member.primary() == Some(&replica.name))
         };
+        let candidates: Vec<&Member> = group.running().filter(follows_own_replica).collect();
+        // Without both offsets, promoting either one may drop the writes of the other.
+        if let Some(unknown) = candidates.iter().find(|member| member.data.offset.is_none()) {
+            let name = unknown.name.clone();
+            return Err(self.block(&name, Blocker::NoPrimary));
+        }
         // The higher offset has all writes. On a tie, finish the switchover to the marked target.
-        let newest = group
-            .running()
-            .filter(follows_own_replica)
+        let newest = candidates
+            .into_iter()
             .max_by_key(|member| (member.data.offset, member.priority == TARGET_PRIORITY));
         if let Some(name) = newest.map(|member| member.name.clone()) {
             self.add(Phase::Repair, [name], Operation::Promote).until(&[Condition::Primary]);

@@ -8,11 +8,12 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
 use cachewright_diagnostic::pluralize;
+use cachewright_live::{Link, Role};
 use serde::Serialize;
 
 use crate::apply::{Error, HostProblem};
 use crate::change::{Risk, Subject};
-use crate::plan::{Activity, Group, GroupKind, Link, Member, Operation, Problem, Role, Status, Step, Update};
+use crate::plan::{Activity, Group, GroupKind, Member, Operation, Problem, Status, Step, Update};
 
 /// One line, without the group.
 pub fn describe(step: &Step) -> String {
@@ -283,6 +284,7 @@ fn status(member: &Member) -> String {
         (Status::Unresponsive(error), _) => error.clone(),
         (_, Role::Replica { link: Link::Down, .. }) => "link down".to_owned(),
         (_, Role::Replica { link: Link::Syncing, .. }) => "syncing".to_owned(),
+        (_, Role::Replica { link: Link::Lagging, .. }) => "lagging".to_owned(),
         _ => "up".to_owned(),
     };
     match &member.work {

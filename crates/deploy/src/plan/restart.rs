@@ -1,6 +1,8 @@
 //! Rolling restarts and switchovers.
 
-use super::group::{Group, GroupKind, Link, Member, Role};
+use cachewright_live::{Link, Role};
+
+use super::group::{Group, GroupKind, Member};
 use super::step::{Blocker, Operation, Phase, Warning};
 use super::{Condition, Planner};
 use crate::change::Risk;

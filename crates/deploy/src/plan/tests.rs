@@ -162,7 +162,9 @@ fn a_switchover_that_the_sentinels_missed_is_announced() {
 fn replicas_of_each_other_promote_the_one_with_more_data() {
     let mut group = replicated();
     group.members[0].role = follows("b");
-    group.members[0].data.offset = 10;
+    group.members[0].data.offset = Some(10);
+    assert_eq!(first_operation(&group), Operation::Manual(Blocker::NoPrimary), "one offset is unknown");
+    group.members[1].data.offset = Some(9);
     assert_eq!(outline(&group), ["promote a"]);
 }
 

@@ -78,7 +78,7 @@ impl LiveImport<'_> {
             let state = detect_and_observe(&server, self.without_napi_ids, Timeouts::default())
                 .unwrap_or_else(NodeState::Unknown);
             // One server can have several addresses.
-            let run_id = state.info_fields().and_then(|fields| fields.get("run_id"));
+            let run_id = state.observed().and_then(|observed| observed.run_id.as_ref());
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
                 continue;
             }

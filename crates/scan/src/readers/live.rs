@@ -6,7 +6,8 @@ use std::path::Path;
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{
-    Address, ClusterNode, Identity, LiveSettings, NodeState, SentinelState, ServerState, cluster_nodes,
+    Address, ClusterNodes, Identity, LiveSettings, NodeState, Observed, RequestError, SentinelState,
+    ServerState,
 };
 use cachewright_model::spec::MemoryFiles;
 use cachewright_model::users::password_hash;
@@ -65,10 +66,10 @@ pub fn server_from_state(
     let file = loader.add(Path::new(&address.to_string()), &text);
     let mut server = ExistingServer::from_report(kind, &file, &mut loader);
     stack.sources = loader.sources;
-    let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
+    let cluster = state.observed().and_then(Observed::cluster_nodes).cloned();
     server.unknowns.extend(refused_commands(state, server.declaration.span));
     server.addresses.push(address.host.clone());
-    server.live = Some(LiveServerInfo { target: identity.target(), shard });
+    server.live = Some(LiveServerInfo { target: identity.target(), cluster });
     Ok(server)
 }
 
@@ -114,31 +115,15 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
 #[derive(Debug, Clone)]
 pub struct LiveServerInfo {
     pub target: Target,
-    /// `None` outside a cluster.
-    pub shard: Option<ShardMembership>,
+    /// The nodes that it knows. `None` outside a cluster.
+    pub cluster: Option<ClusterNodes>,
 }
 
-/// The shard that a cluster node belongs to.
-#[derive(Debug, Clone)]
-pub struct ShardMembership {
-    /// The lowest node ID in the cluster, which tells clusters apart.
-    pub cluster_id: String,
-    /// The ID of the shard's primary.
-    pub primary_id: String,
-    /// The slots, if this is the primary.
-    pub slots: Option<String>,
-}
-
-fn shard_membership(state: &ServerState) -> Option<ShardMembership> {
-    let nodes = cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?)?;
-    let myself: &ClusterNode = nodes.iter().find(|node| node.has_flag("myself"))?;
-    let ranges = myself.slots.iter().map(|range| match (range.first, range.last) {
-        (first, last) if first == last => first.to_string(),
-        (first, last) => format!("{first}-{last}"),
-    });
-    let slots = myself.primary_id.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
-    let cluster_id = nodes.iter().map(|node| &node.id).min()?.clone();
-    Some(ShardMembership { cluster_id, primary_id: myself.shard_primary_id().to_owned(), slots })
+impl LiveServerInfo {
+    /// The lowest node ID in its cluster, which tells clusters apart.
+    pub fn cluster_id(&self) -> Option<&String> {
+        self.cluster.as_ref()?.all().iter().map(|node| &node.id).min()
+    }
 }
 
 fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
@@ -216,8 +201,9 @@ fn push_users(text: &mut String, users: &[Vec<u8>], password: Option<&[u8]>) {
 }
 
 fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, LiveImportError> {
-    let monitored =
-        state.monitored.as_ref().map_err(|error| LiveImportError::SentinelMasters(error.clone()))?;
+    if let Some(Err(error)) = &state.observed.monitored {
+        return Err(LiveImportError::SentinelMasters(error.clone()));
+    }
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);
@@ -225,13 +211,16 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Liv
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
         push_directive(&mut text, "sentinel", &args);
     };
-    for (name, fields) in monitored {
-        let field = |name: &str| fields.get(name).map(String::as_str);
-        let (Some(host), Some(port), Some(quorum)) = (field("ip"), field("port"), field("quorum")) else {
-            continue;
-        };
-        add(&["monitor", name, host, port, quorum]);
-        for (key, value) in fields {
+    for (name, monitored) in state.observed.monitors() {
+        let quorum = monitored.quorum.ok_or(LiveImportError::SentinelMasters(RequestError::Malformed))?;
+        add(&[
+            "monitor",
+            name,
+            &monitored.primary.host,
+            &monitored.primary.port.to_string(),
+            &quorum.to_string(),
+        ]);
+        for (key, value) in &monitored.options {
             let Some(known) = sentinel::directive(target, key) else { continue };
             let facts = known
                 .at(identity.version)
@@ -240,11 +229,8 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Liv
                 add(&[key, name, value]);
             }
         }
-        let replicas = state.peers.get(name).and_then(|peers| peers.replicas.as_ref().ok());
-        for replica in replicas.into_iter().flatten() {
-            if let (Some(host), Some(port)) = (replica.get("ip"), replica.get("port")) {
-                add(&["known-replica", name, host, port]);
-            }
+        for replica in monitored.replicas() {
+            add(&["known-replica", name, &replica.host, &replica.port.to_string()]);
         }
     }
     for name in state.settings.iter().flat_map(LiveSettings::names) {

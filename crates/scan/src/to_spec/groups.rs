@@ -9,6 +9,7 @@ use super::ConfigKind;
 use super::addresses::{find_server, is_address};
 use super::instance::ImportedInstance;
 use super::names::{common_name, deployment_name, unique_name};
+use crate::readers::live::LiveServerInfo;
 use crate::server::sanitize_name;
 
 /// Servers that become one deployment.
@@ -101,7 +102,7 @@ pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[Serv
 fn clusters(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
     let mut by_name: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for (index, node) in instances.iter().enumerate().filter(|(_, node)| node.in_cluster) {
-        let id = node.server.live.as_ref().and_then(|live| Some(&live.shard.as_ref()?.cluster_id));
+        let id = node.server.live.as_ref().and_then(LiveServerInfo::cluster_id);
         by_name.entry((common_name(node, "cluster"), id)).or_default().push(index);
     }
     let cluster = |name, members| ServerGroup::new(name, members, TopologyKind::Cluster);

@@ -12,27 +12,21 @@ pub(super) fn observed_pins(
     instances: &[ImportedInstance<'_>],
     hosts: &[String],
 ) -> Option<(i64, i64, RawTable)> {
-    let shard = |index: &usize| instances[*index].server.live.as_ref()?.shard.as_ref();
-    let memberships = group.members.iter().map(shard).collect::<Option<Vec<_>>>()?;
-    let first_slot = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
-    let mut primaries: Vec<(Option<u16>, &str)> = memberships
-        .iter()
-        .filter_map(|membership| {
-            Some((first_slot(membership.slots.as_ref()?), membership.primary_id.as_str()))
-        })
-        .collect();
-    primaries.sort_unstable();
+    let own_line = |index: &usize| Some(instances[*index].server.live.as_ref()?.cluster.as_ref()?.myself());
+    let nodes = group.members.iter().map(own_line).collect::<Option<Vec<_>>>()?;
+    let mut primaries: Vec<_> = nodes.iter().filter(|node| node.primary_id.is_none()).collect();
+    primaries.sort_by_key(|node| (node.slots.iter().next(), &node.id));
     let mut pins = RawTable::default();
-    for ((membership, host), index) in memberships.iter().zip(hosts).zip(&group.members) {
-        let number = primaries.iter().position(|(_, primary)| *primary == membership.primary_id)? + 1;
+    for ((node, host), index) in nodes.iter().zip(hosts).zip(&group.members) {
+        let number = primaries.iter().position(|primary| primary.id == node.shard_primary_id())? + 1;
         let port = instances[*index].port;
-        let mut pin = pin(host, port, number, membership.slots.is_some());
-        if let Some(slots) = &membership.slots {
-            pin.set("slots", RawValue::Text(slots.clone()), Span::default());
+        let mut pin = pin(host, port, number, node.primary_id.is_none());
+        if node.primary_id.is_none() {
+            pin.set("slots", RawValue::Text(node.slots.to_string()), Span::default());
         }
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
-    let replicas = (memberships.len() - primaries.len()) / primaries.len().max(1);
+    let replicas = (nodes.len() - primaries.len()) / primaries.len().max(1);
     Some((primaries.len().try_into().ok()?, replicas.try_into().ok()?, pins))
 }
 

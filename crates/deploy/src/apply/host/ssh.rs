@@ -67,7 +67,7 @@ impl Ssh<'_> {
             && address.parse::<IpAddr>().is_ok()
             && !is_loopback(address)
             && let Ok(own) = host.text(&["hostname", "-I"])
-            && !own.split_whitespace().any(|own| crate::change::same_host(own, address))
+            && !own.split_whitespace().any(|own| cachewright_live::same_host(own, address))
         {
             return Err(HostError::Unreachable(format!(
                 "`ssh {name}` leads to a machine that does not have the address {address}. If it is the right one, rename its \

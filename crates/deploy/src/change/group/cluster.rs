@@ -3,20 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use cachewright_live::{ClusterNode, ServerState, cluster_nodes};
+use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState, same_host};
 use cachewright_model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_render::{meet_address, port_setting};
 
-use super::roles::{ObservedServer, broken_link_advice, is_syncing, mark_as_syncing, same_host};
+use super::roles::{ObservedServer, explain_link, is_disconnected};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
 
 /// A node that answered, and its view of the cluster.
 struct ObservedMember<'s> {
     server: ObservedServer<'s>,
     /// The line of its `CLUSTER NODES` reply that has the `myself` flag.
-    myself: ClusterNode,
+    myself: &'s ClusterNode,
     /// All nodes that it knows, including itself.
-    known_nodes: Vec<ClusterNode>,
+    known_nodes: &'s [ClusterNode],
 }
 
 /// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
@@ -24,41 +24,42 @@ pub(crate) fn compare(
     model: &Model,
     deployment: &Deployment,
     servers: &[ObservedServer<'_>],
+    set: &ObservedSet<'_>,
     reports: &[NodeReport<'_>],
 ) -> Vec<(usize, Change)> {
     let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
     let mut out = Vec::new();
     let mut members = Vec::new();
     for server in servers {
-        match parse_member(*server) {
-            Ok(member) => members.push(member),
-            Err(reason) => out.push((server.report_index, Change::unreadable(Subject::Cluster, reason))),
+        match server.reported.observed.cluster.as_ref().map(|view| &view.nodes) {
+            Some(Ok(nodes)) => {
+                members.push(ObservedMember {
+                    server: *server,
+                    myself: nodes.myself(),
+                    known_nodes: nodes.all(),
+                });
+            }
+            unknown => {
+                let error =
+                    unknown.and_then(|nodes| nodes.as_ref().err()).unwrap_or(&RequestError::NotRequested);
+                let reason = format!("CLUSTER NODES: {error}");
+                out.push((server.report_index, Change::unreadable(Subject::Cluster, reason)));
+            }
         }
     }
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
     let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
     let cluster =
-        ClusterComparison { model, deployment, shards, members, unchecked_nodes: unobserved, reports };
+        ClusterComparison { model, deployment, shards, set, members, unchecked_nodes: unobserved, reports };
     cluster.compare(&mut out);
     out
-}
-
-fn parse_member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
-    let reply = match &server.reported.cluster_nodes {
-        Some(Ok(text)) => text,
-        Some(Err(error)) => return Err(format!("CLUSTER NODES: {error}")),
-        None => return Err("it was not asked for its cluster nodes".to_owned()),
-    };
-    let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
-    let known = cluster_nodes(reply).ok_or_else(unreadable)?;
-    let myself = known.iter().find(|node| node.has_flag("myself")).cloned().ok_or_else(unreadable)?;
-    Ok(ObservedMember { server, myself, known_nodes: known })
 }
 
 struct ClusterComparison<'s> {
     model: &'s Model,
     deployment: &'s Deployment,
     shards: &'s [Shard],
+    set: &'s ObservedSet<'s>,
     members: Vec<ObservedMember<'s>>,
     /// Declared nodes that could not be checked.
     unchecked_nodes: Vec<&'s Node>,
@@ -127,13 +128,13 @@ impl<'s> ClusterComparison<'s> {
         let primary = |shard: &Shard| {
             let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
             // A primary with slots counts more than an empty one.
-            let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.is_empty());
+            let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.0.is_empty());
             for member in joined.iter().filter(|member| self.is_in_shard(member.server.node, shard)) {
-                *votes.entry(member.myself.shard_primary_id()).or_default() += weight(&member.myself);
+                *votes.entry(member.myself.shard_primary_id()).or_default() += weight(member.myself);
             }
             // For nodes that could not be checked, use what others know about them.
             for declared in self.unchecked_nodes.iter().filter(|declared| self.is_in_shard(declared, shard)) {
-                let mut known = joined.first().into_iter().flat_map(|member| &member.known_nodes);
+                let mut known = joined.first().into_iter().flat_map(|member| member.known_nodes);
                 if let Some(node) = known.find(|node| self.has_address(declared, node)) {
                     *votes.entry(node.shard_primary_id()).or_default() += weight(node);
                 }
@@ -171,12 +172,12 @@ impl<'s> ClusterComparison<'s> {
                 .position(|other| other.as_deref() == Some(member.myself.shard_primary_id()))
             {
                 Some(other) => format!("shard {}", self.shards[other].id.0),
-                None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
+                None if member.myself.primary_id.is_none() && member.myself.slots.0.is_empty() => {
                     "a primary without slots".to_owned()
                 }
                 None => format!("the shard of {}", self.node_name(member.myself.shard_primary_id())),
             };
-            let action = if member.myself.slots.is_empty() {
+            let action = if member.myself.slots.0.is_empty() {
                 apply_action("moves it to its shard")
             } else {
                 apply_action("moves its slots to the shards that should have them")
@@ -207,11 +208,11 @@ impl<'s> ClusterComparison<'s> {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
         let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT.into()];
-        let known = joined.iter().flat_map(|member| &member.known_nodes);
+        let known = joined.iter().flat_map(|member| member.known_nodes);
         let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
         let others = known.filter(|node| !observed.contains(node.id.as_str()));
-        for node in others.chain(joined.iter().map(|member| &member.myself)) {
-            for slot in node.slots.iter().flat_map(|range| range.first..=range.last) {
+        for node in others.chain(joined.iter().map(|member| member.myself)) {
+            for slot in node.slots.iter() {
                 if let Some(owner) = owner.get_mut(usize::from(slot)) {
                     *owner = Some(node.id.as_str());
                 }
@@ -267,10 +268,9 @@ impl<'s> ClusterComparison<'s> {
             self.members.iter().map(|member| member.myself.id.as_str()).collect();
         let mut reported = BTreeSet::new();
         for member in joined {
-            for node in &member.known_nodes {
+            for node in member.known_nodes {
                 // Nodes without an address are removed automatically.
-                let is_temporary = node.has_flag("handshake") || node.has_flag("noaddr");
-                if is_temporary
+                if !node.has_address()
                     || declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
                     || self.unchecked_nodes.iter().any(|declared| self.has_address(declared, node))
@@ -288,7 +288,7 @@ impl<'s> ClusterComparison<'s> {
                 .action(Action::Manual(
                     "declare it, or run `cachewright apply`, which removes it".to_owned(),
                 ));
-                if !node.slots.is_empty() {
+                if !node.slots.0.is_empty() {
                     difference =
                         difference.action(apply_action("moves its slots away")).note("it serves slots");
                 }
@@ -315,11 +315,7 @@ impl<'s> ClusterComparison<'s> {
         member: &ObservedMember<'s>,
         joined: &[&ObservedMember<'s>],
     ) -> Option<(usize, Change)> {
-        let info = &member.server.reported.info;
-        let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
-        if !is_down {
-            return None;
-        }
+        let role = self.set.role(&member.server.node.id.0).filter(is_disconnected)?;
         let id = member.myself.primary_id.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id)?;
         let name = self.node_name(id);
@@ -328,18 +324,8 @@ impl<'s> ClusterComparison<'s> {
             &format!("replica of {name}"),
             &format!("replica of {name}, link down"),
         );
-        let is_replica =
-            |host: &str, port| port == member.myself.port && same_host(host, &member.myself.host);
-        let difference = if is_syncing(info, &primary.server.reported.info, is_replica) {
-            mark_as_syncing(difference)
-        } else {
-            difference.action(broken_link_advice(
-                self.deployment,
-                &member.server,
-                &primary.server,
-                self.reports,
-            ))
-        };
+        let difference =
+            explain_link(difference, &role, self.deployment, &member.server, &primary.server, self.reports);
         Some((member.server.report_index, difference))
     }
 
@@ -364,18 +350,15 @@ impl<'s> ClusterComparison<'s> {
 
     fn check_cluster_state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
         let index = member.server.report_index;
-        match member.server.reported.cluster_info.as_ref()? {
+        match &member.server.reported.observed.cluster.as_ref()?.health {
             Err(error) => {
                 Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {error}"))))
             }
-            Ok(fields) => match fields.get("cluster_state").map(String::as_str) {
-                Some("ok") => None,
-                Some(state) => {
-                    let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
-                    Some((index, self.changed(Subject::Cluster, "ok", state).action(Action::Manual(action))))
-                }
-                None => Some((index, Change::unreadable(Subject::Cluster, "CLUSTER INFO has no state"))),
-            },
+            Ok(health) if health.is_ok => None,
+            Ok(_) => {
+                let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
+                Some((index, self.changed(Subject::Cluster, "ok", "fail").action(Action::Manual(action))))
+            }
         }
     }
 
@@ -384,7 +367,7 @@ impl<'s> ClusterComparison<'s> {
         if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
             return member.server.node.id.to_string();
         }
-        let mut known = self.members.iter().flat_map(|member| &member.known_nodes);
+        let mut known = self.members.iter().flat_map(|member| member.known_nodes);
         let Some(node) = known.find(|node| node.id == id) else { return format!("node {id}") };
         match self.unchecked_nodes.iter().find(|declared| self.has_address(declared, node)) {
             Some(declared) => declared.id.to_string(),

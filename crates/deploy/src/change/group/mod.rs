@@ -9,10 +9,11 @@ mod states;
 
 use std::collections::BTreeMap;
 
-use cachewright_live::NodeState;
+use cachewright_live::{NodeState, ObservedSet};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
 use self::roles::ObservedServer;
+use self::states::StateIndex;
 use crate::change::NodeReport;
 
 /// Compares the servers of each deployment with each other, and adds the differences to `reports`.
@@ -29,12 +30,14 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
             servers.push(ObservedServer { report_index: index, node, reported });
         }
     }
+    let by_name = StateIndex::new(states);
     for (deployment, mut servers) in groups.into_values() {
-        let mut found = roles::compare(model, deployment, &servers, reports);
+        let set = ObservedSet::from_spec(model, deployment, |node| by_name.observed(node));
+        let mut found = roles::compare(model, deployment, &servers, &set, reports);
         if matches!(deployment.topology, Topology::Cluster { .. }) {
             // If cluster mode is off, the settings show it already.
             servers.retain(|server| !cluster::is_disabled(server.reported));
-            found.extend(cluster::compare(model, deployment, &servers, reports));
+            found.extend(cluster::compare(model, deployment, &servers, &set, reports));
         }
         for (index, difference) in found {
             if let Ok(differences) = &mut reports[index].outcome {

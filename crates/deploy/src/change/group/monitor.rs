@@ -4,15 +4,19 @@
 //! No version shows `auth-user`, `auth-pass`, `rename-command` and `master-reboot-down-after-period`
 //! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
 
-use cachewright_live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
+use std::collections::BTreeMap;
+
+use cachewright_live::{
+    Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, Role, SentinelState, SetMember,
+};
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
 use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
 use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
-use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
-use super::roles::{self, monitored_address};
-use super::states::{Observation, StateIndex};
+use super::instances::{InstanceMatches, match_instances, may_be_same};
+use super::roles::{is_disconnected, monitored_address};
+use super::states::StateIndex;
 use crate::change::sentinel::{has_name, value_or_default};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
 
@@ -24,7 +28,10 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
         let NodeState::Sentinel(reported) = state else {
             continue;
         };
-        let (Ok(differences), Ok(monitored)) = (&mut report.outcome, &reported.monitored) else { continue };
+        let (Ok(differences), Some(Ok(monitored))) = (&mut report.outcome, &reported.observed.monitored)
+        else {
+            continue;
+        };
         for (deployment, primary, monitor) in model.monitored_deployments(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
             let comparison = MonitorComparison {
@@ -36,6 +43,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 monitor,
                 reported,
                 states: &by_name,
+                servers: ObservedSet::from_spec(model, deployment, |node| by_name.observed(node)),
             };
             comparison.compare(monitored.get(&monitor.master_name), differences);
         }
@@ -52,6 +60,7 @@ struct MonitorComparison<'s> {
     monitor: &'s Monitor,
     reported: &'s SentinelState,
     states: &'s StateIndex<'s>,
+    servers: ObservedSet<'s>,
 }
 
 /// The node that a sentinel considers to be the primary.
@@ -64,21 +73,21 @@ enum PrimaryMatch<'s> {
 }
 
 impl<'s> MonitorComparison<'s> {
-    fn compare(&self, fields: Option<&InfoFields>, out: &mut Vec<Change>) {
-        let Some(fields) = fields else {
+    fn compare(&self, monitored: Option<&Monitored>, out: &mut Vec<Change>) {
+        let Some(monitored) = monitored else {
             out.push(self.not_monitored_change());
             return;
         };
-        self.compare_options(fields, out);
-        let primary = self.known_primary(fields);
-        out.extend(self.compare_primary_address(fields, &primary));
-        out.extend(self.check_primary_state(fields));
-        let Some(peers) = self.reported.peers.get(&self.monitor.master_name) else { return };
+        self.compare_options(&monitored.options, out);
+        let primary = self.known_primary(&monitored.primary);
+        out.extend(self.compare_primary_address(&monitored.primary, &primary));
+        out.extend(self.check_primary_state(&monitored.primary));
+        let Some(peers) = &monitored.peers else { return };
         if let PrimaryMatch::Node(primary) = primary {
             self.compare_replicas(primary, peers, out);
         }
         self.compare_sentinels(peers, out);
-        out.extend(self.check_failover_quorum(fields, peers));
+        out.extend(self.check_failover_quorum(monitored));
     }
 
     /// The subject for a part of the monitored deployment.
@@ -118,14 +127,13 @@ impl<'s> MonitorComparison<'s> {
         let nodes = &self.deployment.nodes;
         let mut primaries = nodes.iter().filter(|node| self.is_primary(node) == Some(true));
         let (Some(primary), None) = (primaries.next(), primaries.next()) else { return None };
-        let info = &self.server(primary).state()?.info;
-        let has_replicas = info.get("connected_slaves").is_some_and(|count| count != "0");
+        let has_replicas = !self.servers.member(&primary.id.0)?.observed?.replicas().is_empty();
         let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
         (all_answered && (has_replicas || nodes.len() == 1)).then_some(primary)
     }
 
     /// Compares the quorum and all options in `SENTINEL MASTERS`.
-    fn compare_options(&self, fields: &InfoFields, out: &mut Vec<Change>) {
+    fn compare_options(&self, fields: &BTreeMap<String, String>, out: &mut Vec<Change>) {
         let name = self.monitor.master_name.as_str();
         let set = |option: &str, value: &str| Action::command(["SENTINEL", "SET", name, option, value]);
         let live = |name: &str| fields.get(name).map_or("", String::as_str);
@@ -164,45 +172,29 @@ impl<'s> MonitorComparison<'s> {
         }
     }
 
-    fn known_primary(&self, fields: &InfoFields) -> PrimaryMatch<'s> {
-        let Some(primary) = KnownInstance::from_fields(fields) else { return PrimaryMatch::NotInSpec };
-        let nodes: Vec<&Node> = self.deployment.nodes.iter().collect();
-        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
-        match declared.iter().position(|addresses| addresses.matches(&primary)) {
-            Some(index) => PrimaryMatch::Node(nodes[index]),
-            None if declared.iter().any(|addresses| addresses.may_match(&primary)) => PrimaryMatch::Unclear,
+    fn known_primary(&self, instance: &Instance) -> PrimaryMatch<'s> {
+        match self.servers.known_as(instance).and_then(|member| self.deployment.node(&member.name)) {
+            Some(node) => PrimaryMatch::Node(node),
+            None if self.servers.members.iter().any(|member| may_be_same(member, instance)) => {
+                PrimaryMatch::Unclear
+            }
             None => PrimaryMatch::NotInSpec,
         }
     }
 
-    /// The addresses of a server of the deployment.
-    fn node_addresses(&self, node: &Node) -> NodeAddresses {
-        NodeAddresses {
-            hosts: roles::hosts(self.model, self.deployment, node).collect(),
-            ports: roles::ports(self.deployment, node).collect(),
-            run_id: self.server(node).state().and_then(|reported| reported.info.get("run_id").cloned()),
-        }
-    }
-
-    fn server(&self, node: &Node) -> Observation<'s, ServerState> {
-        self.states.server(self.deployment, node)
-    }
-
     /// Whether a server is a primary, or `None` if it did not answer.
     fn is_primary(&self, node: &Node) -> Option<bool> {
-        let role = self.server(node).state()?.info.get("role")?;
-        Some(role == "master" || role == "primary")
+        Some(self.servers.role(&node.id.0)? == Role::Primary)
     }
 
     /// Compares the address of the primary. A completed failover is an expected change.
-    fn compare_primary_address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
+    fn compare_primary_address(&self, instance: &Instance, primary: &PrimaryMatch<'_>) -> Option<Change> {
         let address_of = |node: &Node| {
             let (host, port) = monitored_address(self.model, self.deployment, node);
             format!("{host} {port}")
         };
         let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.monitor.master_name]);
-        let field = |name: &str| fields.get(name).map_or("?", String::as_str);
-        let live = format!("{} {}", field("ip"), field("port"));
+        let live = format!("{} {}", instance.host, instance.port);
         match primary {
             PrimaryMatch::Unclear => None,
             PrimaryMatch::NotInSpec => {
@@ -219,7 +211,7 @@ impl<'s> MonitorComparison<'s> {
                     others.filter(|other| self.is_primary(other) == Some(true)).collect();
                 match primaries.as_slice() {
                     // After a failover, it takes a moment until every sentinel knows the new primary.
-                    [other] if self.is_primary(node) == Some(false) && !is_failing_over(fields) => {
+                    [other] if self.is_primary(node) == Some(false) && !instance.is_failing_over => {
                         let note = format!("{} is the primary, and this sentinel does not know it", other.id);
                         let difference = self.changed("address", address_of(other), live);
                         Some(difference.action(self.monitor_action(&[remove])).note(note))
@@ -240,21 +232,20 @@ impl<'s> MonitorComparison<'s> {
     }
 
     /// Whether the sentinel reaches the primary.
-    fn check_primary_state(&self, fields: &InfoFields) -> Option<Change> {
-        let flags = fields.get("flags").map_or("", String::as_str);
-        if let Some(down) = down_flags(flags) {
+    fn check_primary_state(&self, instance: &Instance) -> Option<Change> {
+        if let Some(down) = down_flags(instance) {
             let action =
                 "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
             return Some(self.changed("state", "up", down).action(Action::Manual(action)));
         }
-        is_failing_over(fields).then(|| {
+        instance.is_failing_over.then(|| {
             let difference = self.changed("state", "up", "failing over");
             Change { class: ChangeClass::Expected, ..difference }
         })
     }
 
-    fn compare_replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
-        let known = match instances(&peers.replicas) {
+    fn compare_replicas(&self, primary: &Node, peers: &MonitoredPeers, out: &mut Vec<Change>) {
+        let known = match &peers.replicas {
             Ok(known) => known,
             Err(error) => {
                 out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {error}")));
@@ -262,8 +253,8 @@ impl<'s> MonitorComparison<'s> {
             }
         };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
-        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
-        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
+        let declared = members_except(&self.servers, primary);
+        let InstanceMatches { missing, extra, matched: found } = match_instances(known, &declared);
         let part = |node: &Node| format!("replica {}", node.id);
         for index in missing {
             if self.should_know_replica(nodes[index], primary) {
@@ -272,7 +263,7 @@ impl<'s> MonitorComparison<'s> {
         }
         for (instance, index) in found {
             // If we cannot reach the server either, this is reported already.
-            let check_failed = self.server(nodes[index]).has_failed();
+            let check_failed = self.states.has_failed(&AnyNode::new(self.deployment, nodes[index]));
             out.extend(self.unreachable_instance_change(&part(nodes[index]), instance, check_failed));
         }
         out.extend(extra.into_iter().map(|instance| self.extra_instance_change("replica", instance)));
@@ -285,24 +276,22 @@ impl<'s> MonitorComparison<'s> {
         if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
             return false;
         }
-        match self.server(node) {
-            Observation::NotQueried => true,
-            Observation::Failed => false,
-            Observation::State(reported) => {
-                let info = &reported.info;
-                let upstream = info.get("master_host").zip(info.get("master_port"));
-                let upstream = upstream.and_then(|(host, port)| KnownInstance::from_address(host, port));
-                let up = info.get("master_link_status").is_some_and(|status| status == "up");
-                up && upstream.is_some_and(|instance| {
-                    let primary = self.node_addresses(primary);
-                    primary.matches(&instance) || primary.may_match(&instance)
-                })
-            }
-        }
+        let declared = AnyNode::new(self.deployment, node);
+        let Some(observed) = self.states.observed(&declared) else {
+            return !self.states.has_failed(&declared);
+        };
+        let (Some(role), Some(upstream)) = (self.servers.role(&node.id.0), observed.upstream()) else {
+            return false;
+        };
+        let may_follow = |primary: &SetMember<'_>| {
+            role.primary() == Some(primary.name.as_str())
+                || primary.addresses.may_contain(&upstream.host, upstream.port)
+        };
+        !is_disconnected(&role) && self.servers.member(&primary.id.0).is_some_and(may_follow)
     }
 
-    fn compare_sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
-        let known = match instances(&peers.sentinels) {
+    fn compare_sentinels(&self, peers: &MonitoredPeers, out: &mut Vec<Change>) {
+        let known = match &peers.sentinels {
             Ok(known) => known,
             Err(error) => {
                 let reason = format!("SENTINEL SENTINELS: {error}");
@@ -312,32 +301,24 @@ impl<'s> MonitorComparison<'s> {
         };
         let others: Vec<&Node> =
             self.sentinel_set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
-        let declared: Vec<NodeAddresses> = others
-            .iter()
-            .map(|peer| NodeAddresses::for_sentinel(self.model, self.sentinel_set, peer))
-            .collect();
-        let InstanceMatches { missing, extra, matched: found } = match_instances(&known, &declared);
+        // By address only: a sentinel's ID is not its run ID, and two may share one by mistake.
+        let sentinels = ObservedSet::from_spec(self.model, self.sentinel_set, |_| None);
+        let declared = members_except(&sentinels, self.sentinel);
+        let InstanceMatches { missing, extra, matched: found } = match_instances(known, &declared);
         let part = |peer: &Node| format!("sentinel {}", peer.id);
-        let observation = |peer: &Node| self.states.sentinel(self.sentinel_set, peer);
         for index in missing {
             // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
-            let monitors_deployment = |reported: &SentinelState| {
-                reported
-                    .monitored
-                    .as_ref()
-                    .is_ok_and(|monitored| monitored.contains_key(&self.monitor.master_name))
-            };
-            let is_expected = match observation(others[index]) {
-                Observation::NotQueried => true,
-                Observation::Failed => false,
-                Observation::State(reported) => monitors_deployment(reported),
+            let peer = AnyNode::new(self.sentinel_set, others[index]);
+            let is_expected = match self.states.observed(&peer) {
+                Some(observed) => observed.monitor(&self.monitor.master_name).is_some(),
+                None => !self.states.has_failed(&peer),
             };
             if is_expected {
                 out.push(self.missing_instance_change(&part(others[index])));
             }
         }
         for (instance, index) in found {
-            let check_failed = observation(others[index]).has_failed();
+            let check_failed = self.states.has_failed(&AnyNode::new(self.sentinel_set, others[index]));
             out.extend(self.unreachable_instance_change(&part(others[index]), instance, check_failed));
         }
         out.extend(extra.into_iter().map(|instance| self.extra_instance_change("sentinel", instance)));
@@ -360,21 +341,21 @@ impl<'s> MonitorComparison<'s> {
     fn unreachable_instance_change(
         &self,
         part: &str,
-        instance: &KnownInstance,
+        instance: &Instance,
         check_failed: bool,
     ) -> Option<Change> {
         if check_failed {
             return None;
         }
-        let down = down_flags(&instance.flags)?;
+        let down = down_flags(instance)?;
         let note = "this sentinel cannot reach it";
         Some(self.changed(part, "up", down).note(note))
     }
 
     /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
-    fn extra_instance_change(&self, kind: &str, instance: &KnownInstance) -> Change {
+    fn extra_instance_change(&self, kind: &str, instance: &Instance) -> Change {
         let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.monitor.master_name));
-        let (live, action) = match down_flags(&instance.flags) {
+        let (live, action) = match down_flags(instance) {
             Some(down) => {
                 let action = format!(
                     "run {reset} on one sentinel after the other to make them forget it. Do this only while the primary is up, \
@@ -394,20 +375,13 @@ impl<'s> MonitorComparison<'s> {
     }
 
     /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
-    fn check_failover_quorum(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
-        match &peers.quorum_check {
-            Ok(_) => None,
-            Err(RequestError::ErrorReply(words)) if words.starts_with("NOQUORUM") => {
-                let declared = fields
-                    .get("quorum")
-                    .is_some_and(|quorum| *quorum == self.monitor.quorum.value.to_string());
-                declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
-            }
-            Err(error) => {
-                let reason = format!("SENTINEL CKQUORUM: {error}");
-                Some(Change::unreadable(self.subject("failover"), reason))
-            }
+    fn check_failover_quorum(&self, monitored: &Monitored) -> Option<Change> {
+        let error = monitored.quorum_error()?;
+        if !error.has_code("NOQUORUM") {
+            return Some(Change::unreadable(self.subject("failover"), format!("SENTINEL CKQUORUM: {error}")));
         }
+        let is_as_declared = monitored.quorum == usize::try_from(self.monitor.quorum.value).ok();
+        is_as_declared.then(|| self.changed("failover", "possible", "impossible").note(error.to_string()))
     }
 }
 
@@ -463,20 +437,19 @@ fn scripts_allowed(set: &Deployment, sentinel: &Node) -> bool {
 /// `replica-announced no`.
 const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
 
-fn instances(
-    observation: &Result<Vec<InfoFields>, RequestError>,
-) -> Result<Vec<KnownInstance>, &RequestError> {
-    Ok(observation.as_ref()?.iter().filter_map(KnownInstance::from_fields).collect())
+/// The members other than `node`, in the order of the spec.
+fn members_except<'m, 'a>(set: &'m ObservedSet<'a>, node: &Node) -> Vec<&'m SetMember<'a>> {
+    set.members.iter().filter(|member| member.name != node.id.0).collect()
 }
 
-fn is_failing_over(fields: &InfoFields) -> bool {
-    fields.get("flags").is_some_and(|flags| flags.split(',').any(|flag| flag == "failover_in_progress"))
-}
-
-/// The flags that show that an instance is not reachable.
-fn down_flags(flags: &str) -> Option<String> {
-    let is_down = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
-    let down: Vec<&str> = flags.split(',').filter(is_down).collect();
+/// The flags that show that an instance is not reachable, as Sentinel names them.
+fn down_flags(instance: &Instance) -> Option<String> {
+    let flags = [
+        (instance.is_down, "s_down"),
+        (instance.is_agreed_down, "o_down"),
+        (instance.is_disconnected, "disconnected"),
+    ];
+    let down: Vec<&str> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).collect();
     (!down.is_empty()).then(|| down.join(", "))
 }
 

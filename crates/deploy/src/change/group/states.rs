@@ -2,67 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{NodeState, SentinelState, ServerState};
-use cachewright_model::{AnyNode, Deployment, Node, NodeKind};
+use cachewright_live::{NodeState, Observed};
+use cachewright_model::AnyNode;
 
-/// What is known about a node.
-pub(crate) enum Observation<'s, T> {
-    NotQueried,
-    /// It could not be checked, which is reported already.
-    Failed,
-    State(&'s T),
-}
-
-impl<'s, T> Observation<'s, T> {
-    fn find(states: &ByName<'s, T>, name: (&str, &str)) -> Self {
-        states
-            .get(&name)
-            .map_or(Observation::NotQueried, |state| state.map_or(Observation::Failed, Observation::State))
-    }
-
-    pub(crate) fn state(self) -> Option<&'s T> {
-        if let Observation::State(state) = self { Some(state) } else { None }
-    }
-
-    pub(crate) fn has_failed(&self) -> bool {
-        matches!(self, Observation::Failed)
-    }
-}
-
-/// The states of the nodes that were queried.
-pub(crate) struct StateIndex<'s> {
-    servers: ByName<'s, ServerState>,
-    sentinels: ByName<'s, SentinelState>,
-}
-
-/// States by group and node; `None` for a node that could not be checked.
-type ByName<'s, T> = BTreeMap<(&'s str, &'s str), Option<&'s T>>;
+/// The states of the nodes that were queried, by [`AnyNode::name`].
+pub(super) struct StateIndex<'s>(BTreeMap<String, &'s NodeState>);
 
 impl<'s> StateIndex<'s> {
-    pub(crate) fn new(states: &'s [(AnyNode<'_>, NodeState)]) -> Self {
-        let (mut servers, mut sentinels) = (BTreeMap::new(), BTreeMap::new());
-        for (node, state) in states {
-            let key = (node.deployment.name.as_str(), node.id().0.as_str());
-            match node.kind() {
-                NodeKind::Server => {
-                    let state = if let NodeState::Server(state) = state { Some(&**state) } else { None };
-                    servers.insert(key, state);
-                }
-                NodeKind::Sentinel => {
-                    let state = if let NodeState::Sentinel(state) = state { Some(&**state) } else { None };
-                    sentinels.insert(key, state);
-                }
-                NodeKind::Memcached => {}
-            }
-        }
-        StateIndex { servers, sentinels }
+    pub(super) fn new(states: &'s [(AnyNode<'_>, NodeState)]) -> Self {
+        StateIndex(states.iter().map(|(node, state)| (node.name(), state)).collect())
     }
 
-    pub(crate) fn server(&self, deployment: &Deployment, node: &Node) -> Observation<'s, ServerState> {
-        Observation::find(&self.servers, (deployment.name.value.as_str(), node.id.0.as_str()))
+    /// `None` if the node was not queried, or could not be checked.
+    pub(super) fn observed(&self, node: &AnyNode<'_>) -> Option<&'s Observed> {
+        self.0.get(&node.name()).copied()?.observed()
     }
 
-    pub(crate) fn sentinel(&self, set: &Deployment, sentinel: &Node) -> Observation<'s, SentinelState> {
-        Observation::find(&self.sentinels, (set.name.value.as_str(), sentinel.id.0.as_str()))
+    /// Whether the node could not be checked, which is reported already.
+    pub(super) fn has_failed(&self, node: &AnyNode<'_>) -> bool {
+        self.0.get(&node.name()).is_some_and(|state| state.observed().is_none())
     }
 }

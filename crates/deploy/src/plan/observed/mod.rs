@@ -3,7 +3,8 @@
 mod groups;
 
 use cachewright_live::{
-    ClusterNode, Error, ErrorKind, InfoFields, NodeState, SentinelState, ServerState, cluster_nodes,
+    ClusterNodes, Error, ErrorKind, Instance, KnownAddresses, ListedReplica, NodeState, Observed,
+    ServerState, SetMember,
 };
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::client_files;
@@ -13,19 +14,17 @@ pub(crate) use self::groups::{for_drift, groups};
 use super::group::{Activity, Data, Status};
 use super::step::Blocker;
 use super::work::{Circumstances, RestartReason, Work};
-use crate::change::{Change, Subject, same_host};
+use crate::change::{Change, Subject};
 
 /// A server, or the place where one should be.
 #[derive(Debug, Clone)]
-pub(crate) struct Observed<'m> {
+pub(crate) struct ObservedNode<'m> {
     pub group: String,
     pub name: String,
     /// `None` if it is not in the spec.
     pub node: Option<AnyNode<'m>>,
     pub is_selected: bool,
-    /// The names, addresses and ports that others may know it by.
-    pub hosts: Vec<String>,
-    pub ports: Vec<u16>,
+    pub addresses: KnownAddresses,
     pub state: NodeState,
     pub changes: Vec<Change>,
     /// Whether its default user already accepts the `requirepass` of the spec.
@@ -69,32 +68,14 @@ pub enum UnitState {
     Active,
 }
 
-impl<'m> Observed<'m> {
+impl<'m> ObservedNode<'m> {
     pub(crate) fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
-        let announced = |name: &str| {
-            if node.deployment.is_sentinel() {
-                node.deployment
-                    .global_directives_for(node.node)
-                    .into_iter()
-                    .find(|setting| name.ends_with(&setting.name))
-            } else {
-                node.setting(name)
-            }
-        };
-        let text = |name| Some(announced(name)?.value.to_string());
-        let hosts = ["replica-announce-ip", "cluster-announce-ip"].into_iter().filter_map(text);
-        let ports = ["replica-announce-port", "cluster-announce-port", "cluster-announce-tls-port"];
-        Observed {
+        ObservedNode {
             group: node.group_dir(),
             name: node.id().to_string(),
             node: Some(node),
             is_selected: true,
-            hosts: [model.host(node.host()).address.value.clone()].into_iter().chain(hosts).collect(),
-            ports: node
-                .ports()
-                .into_iter()
-                .chain(ports.into_iter().filter_map(|name| text(name)?.parse().ok()))
-                .collect(),
+            addresses: KnownAddresses::from_spec(model, &node),
             state,
             changes,
             accepts_requirepass: false,
@@ -102,24 +83,22 @@ impl<'m> Observed<'m> {
         }
     }
 
-    pub(crate) fn is_at(&self, host: &str, port: u16) -> bool {
-        self.ports.contains(&port) && self.hosts.iter().any(|own| same_host(own, host))
+    fn as_member(&self) -> SetMember<'_> {
+        SetMember {
+            name: self.name.clone(),
+            addresses: self.addresses.clone(),
+            observed: self.state.observed(),
+            // `Group::primary` chooses the primary, because it must also do so after simulated steps.
+            is_initial_primary: false,
+        }
     }
 
     pub(crate) fn server(&self) -> Option<&ServerState> {
         if let NodeState::Server(server) = &self.state { Some(server) } else { None }
     }
 
-    fn sentinel(&self) -> Option<&SentinelState> {
-        if let NodeState::Sentinel(sentinel) = &self.state { Some(sentinel) } else { None }
-    }
-
-    pub(crate) fn field(&self, name: &str) -> Option<&str> {
-        self.state.info_fields()?.get(name).map(String::as_str)
-    }
-
-    fn number(&self, name: &str) -> u64 {
-        self.field(name).and_then(|text| text.parse().ok()).unwrap_or_default()
+    pub(crate) fn config_file(&self) -> Option<&str> {
+        self.state.observed()?.config_file.as_deref()
     }
 
     pub(crate) fn setting(&self, name: &str) -> Option<&str> {
@@ -128,36 +107,44 @@ impl<'m> Observed<'m> {
 
     /// The address that it replicates from.
     pub(crate) fn upstream(&self) -> Option<(String, u16)> {
-        Some((self.field("master_host")?.to_owned(), self.field("master_port")?.parse().ok()?))
+        Some(self.state.observed()?.upstream()?.address())
     }
 
-    pub(crate) fn cluster_nodes(&self) -> Vec<ClusterNode> {
-        let text = self.server().and_then(|server| server.cluster_nodes.as_ref()?.as_ref().ok());
-        let mut nodes = text.and_then(|text| cluster_nodes(text)).unwrap_or_default();
-        // Until the handshake is done, a node is listed under a random ID.
-        nodes.retain(|node| !node.has_flag("handshake"));
-        nodes
-    }
-
-    /// The replicas that a primary lists: `slave0:ip=10.0.1.12,port=6379,state=online,offset=0,lag=0`.
-    fn listed_replicas(&self) -> impl Iterator<Item = InfoFields> {
-        let lines =
-            self.state.info_fields().into_iter().flatten().filter(|(name, _)| name.starts_with("slave"));
-        let pair = |part: &str| part.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
-        lines.map(move |(_, line)| line.split(',').filter_map(pair).collect())
+    pub(crate) fn cluster_nodes(&self) -> Option<&ClusterNodes> {
+        self.state.observed()?.cluster_nodes()
     }
 
     /// The addresses of the replicas and sentinels that it knows. Anyone can claim to be one.
     pub(crate) fn follower_addresses(&self) -> Vec<(String, u16)> {
-        let peers = self.sentinel().into_iter().flat_map(|sentinel| sentinel.peers.values());
-        let known = peers.flat_map(|peers| peers.replicas.iter().chain(&peers.sentinels)).flatten().cloned();
-        self.listed_replicas().chain(known).filter_map(|fields| address(&fields)).collect()
+        let Some(observed) = self.state.observed() else { return Vec::new() };
+        let known =
+            observed.monitors().flat_map(|(_, monitored)| monitored.replicas().chain(monitored.sentinels()));
+        observed.replicas().iter().map(ListedReplica::address).chain(known.map(Instance::address)).collect()
+    }
+
+    /// What the planner needs to know about a server that answered, but could not read.
+    fn unknown_state(&self) -> Option<String> {
+        let observed = self.state.observed()?;
+        if self.server().is_some() && observed.replication.is_none() {
+            return Some("INFO has no role".to_owned());
+        }
+        // With cluster mode off, the command fails, and the settings show why.
+        if observed.is_cluster_enabled
+            && let Some(Err(error)) = observed.cluster.as_ref().map(|view| &view.nodes)
+        {
+            return Some(format!("CLUSTER NODES: {error}"));
+        }
+        let error = observed.monitored.as_ref()?.as_ref().err()?;
+        Some(format!("SENTINEL MASTERS: {error}"))
     }
 
     fn status(&self) -> Status {
         let unit = self.on_host.as_ref().map(|host| host.unit);
-        let is_failing_over = |fields: &InfoFields| has_flag(fields, "failover_in_progress");
-        let masters = self.sentinel().into_iter().flat_map(|sentinel| sentinel.monitored.iter().flatten());
+        let observed = self.state.observed();
+        let is_failing_over = |observed: &Observed| {
+            observed.replication.as_ref().is_some_and(|replication| replication.is_handing_over == Some(true))
+                || observed.monitors().any(|(_, monitored)| monitored.primary.is_failing_over)
+        };
         match &self.state {
             _ if unit == Some(UnitState::Changing) => Status::Busy(Activity::StartingOrStopping),
             NodeState::Unknown(error) => match (error, unit) {
@@ -169,13 +156,9 @@ impl<'m> Observed<'m> {
                 (_, Some(UnitState::Stopped)) if error.kind() == ErrorKind::Unreachable => Status::Stopped,
                 _ => Status::Unresponsive(error.to_string()),
             },
-            _ if self.field("loading") == Some("1") => Status::Busy(Activity::Loading),
-            _ if self.field("master_failover_state").is_some_and(|state| state != "no-failover")
-                || masters.map(|(_, fields)| fields).any(is_failing_over) =>
-            {
-                Status::Busy(Activity::FailingOver)
-            }
-            _ => Status::Running,
+            _ if observed.is_some_and(|observed| observed.is_loading) => Status::Busy(Activity::Loading),
+            _ if observed.is_some_and(is_failing_over) => Status::Busy(Activity::FailingOver),
+            _ => self.unknown_state().map_or(Status::Running, Status::Unresponsive),
         }
     }
 
@@ -186,31 +169,28 @@ impl<'m> Observed<'m> {
     }
 
     fn data(&self) -> Data {
-        let fields = || self.state.info_fields().into_iter().flatten();
-        let is_database =
-            |name: &str| name.strip_prefix("db").is_some_and(|number| number.parse::<u32>().is_ok());
-        let failed = |name| self.field(name) == Some("err");
-        let history = ["master_replid", "master_replid2"].into_iter().filter_map(|name| self.field(name));
+        let Some(observed) = self.state.observed() else {
+            // For a server that does not answer, only its files are left to go by.
+            let has_keys = self.on_host.as_ref().is_some_and(|host| host.has_saved_data);
+            return Data { has_keys, ..Data::default() };
+        };
+        let (persistence, replication) = (observed.persistence, observed.replication.as_ref());
+        // Sentinels and memcached have no such sizes. They only serve to estimate a move of slots.
+        let bytes = |name| observed.counters.integer(name).unwrap_or(0);
         Data {
-            // `INFO keyspace` lists only databases with keys, and `curr_items` is from memcached. For a
-            // server that does not answer, only its files are left to go by.
-            has_keys: fields().any(|(name, _)| is_database(name))
-                || self.number("curr_items") > 0
-                || self.state.info_fields().is_none()
-                    && self.on_host.as_ref().is_some_and(|host| host.has_saved_data),
+            has_keys: observed.has_keys(),
             survives_restart: false,
-            is_rewriting_aof: self.number("aof_rewrite_in_progress") + self.number("aof_rewrite_scheduled")
-                > 0,
-            cannot_save: self.saves_data() && failed("rdb_last_bgsave_status")
-                || self.number("aof_enabled") == 1
-                    && (failed("aof_last_write_status") || failed("aof_last_bgrewrite_status")),
-            history: history.map(str::to_owned).collect(),
-            offset: self.number("master_repl_offset"),
-            dataset_size: self
-                .number("used_memory")
-                .saturating_sub(self.number("used_memory_startup") + self.number("mem_replication_backlog")),
-            used_memory: self.number("used_memory"),
-            memory_limit: self.number("maxmemory"),
+            is_rewriting_aof: persistence.is_rewriting_aof,
+            cannot_save: self.saves_data() && persistence.has_failed_snapshot
+                || persistence.is_aof_enabled
+                    && (persistence.has_failed_aof_write || persistence.has_failed_aof_rewrite),
+            history: replication.map(|replication| replication.history.clone()).unwrap_or_default(),
+            offset: replication.and_then(|replication| replication.offset),
+            dataset_size: bytes("used_memory")
+                .saturating_sub(bytes("used_memory_startup"))
+                .saturating_sub(bytes("mem_replication_backlog")),
+            used_memory: bytes("used_memory"),
+            memory_limit: bytes("maxmemory"),
         }
     }
 
@@ -257,12 +237,4 @@ impl<'m> Observed<'m> {
         work.blockers.extend(blockers);
         work
     }
-}
-
-fn address(fields: &InfoFields) -> Option<(String, u16)> {
-    Some((fields.get("ip")?.clone(), fields.get("port")?.parse().ok()?))
-}
-
-fn has_flag(fields: &InfoFields, flag: &str) -> bool {
-    fields.get("flags").is_some_and(|flags| flags.split(',').any(|set| set == flag))
 }

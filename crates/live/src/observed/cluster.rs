@@ -1,6 +1,33 @@
-//! Parses `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in `cluster_legacy.c`).
+//! Parses `CLUSTER INFO` and `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in
+//! `cluster_legacy.c`).
 
-use cachewright_model::SlotRange;
+use cachewright_model::{SLOT_COUNT, SlotRange, Slots};
+
+use super::Rows;
+use crate::RequestError;
+
+/// What one node reports about its cluster.
+#[derive(Debug, Clone)]
+pub struct ClusterView {
+    pub nodes: Result<ClusterNodes, RequestError>,
+    pub health: Result<ClusterHealth, RequestError>,
+}
+
+/// `CLUSTER INFO`.
+#[derive(Debug, Clone, Copy)]
+pub struct ClusterHealth {
+    /// Whether the node serves clients.
+    pub is_ok: bool,
+    /// The slots that have no working primary.
+    pub unserved_slots: Option<u16>,
+}
+
+/// `CLUSTER NODES`: the nodes that one node knows, including itself.
+#[derive(Debug, Clone)]
+pub struct ClusterNodes {
+    all: Vec<ClusterNode>,
+    own_index: usize,
+}
 
 /// One line of `CLUSTER NODES`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,13 +39,13 @@ pub struct ClusterNode {
     /// The client port; the TLS port if the cluster announces that.
     pub port: u16,
     /// `myself`, `master`, `slave`, `fail?`, `fail`, `handshake`, `noaddr`, `nofailover`.
-    pub flags: Vec<String>,
+    flags: Vec<String>,
     /// The ID of its primary, if it is a replica.
     pub primary_id: Option<String>,
     pub epoch: u64,
     /// Whether the node that reports this line has a bus connection to it.
-    pub is_connected: bool,
-    pub slots: Vec<SlotRange>,
+    is_connected: bool,
+    pub slots: Slots,
     /// Slots that it is migrating or importing.
     pub open_slots: Vec<OpenSlot>,
 }
@@ -33,20 +60,71 @@ pub struct OpenSlot {
     pub peer_id: String,
 }
 
+impl ClusterView {
+    pub(crate) fn parse(nodes: Result<String, RequestError>, info: Result<Rows, RequestError>) -> Self {
+        ClusterView {
+            nodes: nodes.and_then(|text| ClusterNodes::parse(&text).ok_or(RequestError::Malformed)),
+            health: info.and_then(|rows| ClusterHealth::parse(&rows).ok_or(RequestError::Malformed)),
+        }
+    }
+}
+
+impl ClusterHealth {
+    fn parse(rows: &Rows) -> Option<Self> {
+        Some(ClusterHealth {
+            is_ok: rows.text("cluster_state")? == "ok",
+            unserved_slots: rows.parse("cluster_slots_ok").and_then(|served| SLOT_COUNT.checked_sub(served)),
+        })
+    }
+}
+
+impl ClusterNodes {
+    /// Returns `None` if any line is malformed, or none is the node's own.
+    pub fn parse(text: &str) -> Option<Self> {
+        let lines = text.lines().filter(|line| !line.trim().is_empty());
+        let mut all: Vec<ClusterNode> = lines.map(parse_line).collect::<Option<_>>()?;
+        // Until the handshake is done, a node is listed under a random ID, and is no member yet.
+        all.retain(|node| !node.has_flag("handshake"));
+        let own_index = all.iter().position(|node| node.has_flag("myself"))?;
+        Some(ClusterNodes { all, own_index })
+    }
+
+    pub fn all(&self) -> &[ClusterNode] {
+        &self.all
+    }
+
+    pub fn myself(&self) -> &ClusterNode {
+        &self.all[self.own_index]
+    }
+
+    pub fn others(&self) -> impl Iterator<Item = &ClusterNode> {
+        self.all.iter().filter(|node| node.id != self.myself().id)
+    }
+}
+
 impl ClusterNode {
-    pub fn has_flag(&self, flag: &str) -> bool {
+    fn has_flag(&self, flag: &str) -> bool {
         self.flags.iter().any(|set| set == flag)
+    }
+
+    /// Whether the reporting node, or the majority, considers it failed.
+    pub fn is_failing(&self) -> bool {
+        self.has_flag("fail") || self.has_flag("fail?")
+    }
+
+    /// False once another node has answered at its address.
+    pub fn has_address(&self) -> bool {
+        !self.has_flag("noaddr")
+    }
+
+    pub fn is_reachable(&self) -> bool {
+        self.is_connected && self.has_address() && !self.is_failing()
     }
 
     /// The ID of its shard's primary, which may be the node itself.
     pub fn shard_primary_id(&self) -> &str {
         self.primary_id.as_deref().unwrap_or(&self.id)
     }
-}
-
-/// Returns `None` if any line is malformed.
-pub fn cluster_nodes(text: &str) -> Option<Vec<ClusterNode>> {
-    text.lines().filter(|line| !line.trim().is_empty()).map(parse_line).collect()
 }
 
 fn parse_line(line: &str) -> Option<ClusterNode> {
@@ -74,14 +152,15 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
         primary_id: (primary_id != "-").then(|| primary_id.to_owned()),
         epoch,
         is_connected,
-        slots,
+        slots: Slots(slots),
         open_slots,
     })
 }
 
 fn parse_range(word: &str) -> Option<SlotRange> {
     let (first, last) = word.split_once('-').unwrap_or((word, word));
-    Some(SlotRange { first: first.parse().ok()?, last: last.parse().ok()? })
+    let range = SlotRange { first: first.parse().ok()?, last: last.parse().ok()? };
+    (range.first <= range.last && range.last < SLOT_COUNT).then_some(range)
 }
 
 /// `SLOT->-ID` is migrating, `SLOT-<-ID` is importing.
@@ -102,14 +181,14 @@ mod tests {
 e7d1ee [::1]:30001@31001,,tls-port=0,shard-id=69bc myself,master - 0 0 1 connected 0-5460 5462 [5461->-67ed2d] [9-<-67ed2d]
 67ed2d :0@0 master,noaddr - 1426238316232 1426238316232 2 disconnected
 ";
-        let nodes = cluster_nodes(text).unwrap();
+        let nodes = ClusterNodes::parse(text).unwrap().all;
         assert_eq!(
             (nodes[0].shard_primary_id(), nodes[0].port, nodes[0].has_flag("slave")),
             ("e7d1ee", 30004, true)
         );
         assert_eq!((nodes[1].host.as_str(), nodes[1].shard_primary_id()), ("::1", "e7d1ee"));
         assert_eq!(
-            nodes[1].slots,
+            nodes[1].slots.0,
             [SlotRange { first: 0, last: 5460 }, SlotRange { first: 5462, last: 5462 }]
         );
         assert_eq!(
@@ -121,6 +200,23 @@ e7d1ee [::1]:30001@31001,,tls-port=0,shard-id=69bc myself,master - 0 0 1 connect
             (5461, true, false)
         );
         assert_eq!(nodes[2].host, "");
-        assert_eq!(cluster_nodes("garbage"), None);
+    }
+
+    #[test]
+    fn a_malformed_reply_is_not_an_empty_cluster() {
+        let line = |flags: &str, slots: &str| {
+            format!("e7d1ee 10.0.0.1:7000@17000 {flags} - 0 0 1 connected {slots}")
+        };
+        let own = line("myself,master", "0-5");
+        assert!(ClusterNodes::parse(&own).is_some());
+        for text in [
+            String::new(),
+            own + "\ngarbage",
+            line("master", "0-5"),
+            line("myself,master", "5-0"),
+            line("myself,master", "0-16384"),
+        ] {
+            assert!(ClusterNodes::parse(&text).is_none(), "{text}");
+        }
     }
 }

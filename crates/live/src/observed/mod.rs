@@ -1,0 +1,161 @@
+//! What a running server reports about its state, and what follows from the reports of a whole set.
+//!
+//! This is the only code that knows the formats of `INFO`, `CLUSTER NODES`, `SENTINEL MASTERS` and `stats`. Settings and
+//! users are not here: they are configuration.
+
+mod addresses;
+mod cluster;
+mod counters;
+mod replication;
+mod sentinel;
+mod set;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+pub use self::addresses::{KnownAddresses, same_host};
+pub use self::cluster::{ClusterNode, ClusterNodes, ClusterView};
+pub use self::counters::Counters;
+pub use self::replication::{ListedReplica, Replication, Upstream};
+pub use self::sentinel::{Instance, Monitored, MonitoredPeers};
+pub use self::set::{Link, ObservedSet, PrimaryClaim, Role, SetMember};
+use crate::RequestError;
+
+/// How many seconds a replica may take after its start to connect to its primary.
+const STARTUP_GRACE_SECONDS: u64 = 10;
+
+/// The state that a server, sentinel or memcached reports. What it does not report, or what cannot be parsed, is
+/// `None` or an error, and never 0 or an empty list.
+#[derive(Debug, Clone, Default)]
+pub struct Observed {
+    /// Changes at each start. memcached has none.
+    pub run_id: Option<String>,
+    pub process_id: Option<u32>,
+    pub config_file: Option<String>,
+    pub is_loading: bool,
+    pub eviction_policy: Option<String>,
+    /// Only Valkey 8.1 and later report `CLIENT PAUSE`.
+    pub is_paused: Option<bool>,
+    pub persistence: Persistence,
+    /// `None` for sentinels and memcached, and if the role is unknown.
+    pub replication: Option<Replication>,
+    pub counters: Counters,
+    pub is_cluster_enabled: bool,
+    /// `None` if it was not requested.
+    pub cluster: Option<ClusterView>,
+    /// The primaries of a sentinel, by master name. `None` for other servers.
+    pub monitored: Option<Result<BTreeMap<String, Monitored>, RequestError>>,
+}
+
+/// `INFO persistence`.
+#[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct Persistence {
+    pub is_aof_enabled: bool,
+    /// Also if a rewrite is only scheduled.
+    pub is_rewriting_aof: bool,
+    pub has_failed_snapshot: bool,
+    pub has_failed_aof_write: bool,
+    pub has_failed_aof_rewrite: bool,
+}
+
+impl Observed {
+    /// Parses the rows of `INFO`, or of memcached's `stats`.
+    pub(crate) fn from_rows(rows: &Rows) -> Self {
+        let is = |name: &str, value: &str| rows.text(name) == Some(value);
+        let owned = |name: &str| rows.text(name).map(str::to_owned);
+        Observed {
+            run_id: owned("run_id"),
+            process_id: rows.parse("process_id").or_else(|| rows.parse("pid")),
+            config_file: owned("config_file"),
+            is_loading: is("loading", "1"),
+            eviction_policy: owned("maxmemory_policy"),
+            is_paused: rows.text("paused_actions").map(|actions| actions != "none"),
+            persistence: Persistence {
+                is_aof_enabled: is("aof_enabled", "1"),
+                is_rewriting_aof: is("aof_rewrite_in_progress", "1") || is("aof_rewrite_scheduled", "1"),
+                has_failed_snapshot: is("rdb_last_bgsave_status", "err"),
+                has_failed_aof_write: is("aof_last_write_status", "err"),
+                has_failed_aof_rewrite: is("aof_last_bgrewrite_status", "err"),
+            },
+            replication: Replication::from_rows(rows),
+            counters: Counters::from_rows(rows),
+            is_cluster_enabled: is("cluster_enabled", "1"),
+            cluster: None,
+            monitored: None,
+        }
+    }
+
+    /// False if its role is unknown.
+    pub fn is_primary(&self) -> bool {
+        self.replication.as_ref().is_some_and(Replication::is_primary)
+    }
+
+    /// Its primary, if it is a replica.
+    pub fn upstream(&self) -> Option<&Upstream> {
+        self.replication.as_ref()?.upstream.as_ref()
+    }
+
+    /// The replicas that are connected to it.
+    pub fn replicas(&self) -> &[ListedReplica] {
+        self.replication.as_ref().map_or(&[], |replication| &replication.replicas)
+    }
+
+    pub fn has_keys(&self) -> bool {
+        !self.counters.databases.is_empty() || self.counters.integer("curr_items") > Some(0)
+    }
+
+    /// Whether it is a replica that has started moments ago, and has had no link yet.
+    pub fn is_connecting(&self) -> bool {
+        let uptime = self.counters.integer("uptime_in_seconds");
+        let down_for = self.upstream().and_then(|upstream| upstream.down_seconds);
+        let Some((uptime, down_for)) = uptime.zip(down_for) else { return false };
+        // Before the first link, the down time is -1, or the time since 1970 on 6.x.
+        let had_link = u64::try_from(down_for).is_ok_and(|seconds| seconds <= uptime);
+        uptime < STARTUP_GRACE_SECONDS && !had_link
+    }
+
+    /// `None` outside a cluster, and if the reply is unknown.
+    pub fn cluster_nodes(&self) -> Option<&ClusterNodes> {
+        self.cluster.as_ref()?.nodes.as_ref().ok()
+    }
+
+    /// The primaries that a sentinel is known to monitor, by master name.
+    pub fn monitors(&self) -> impl Iterator<Item = (&String, &Monitored)> {
+        self.monitored.iter().flatten().flatten()
+    }
+
+    pub fn monitor(&self, master_name: &str) -> Option<&Monitored> {
+        self.monitored.as_ref()?.as_ref().ok()?.get(master_name)
+    }
+}
+
+/// The names and values of a reply, before they are parsed.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Rows(pub(crate) BTreeMap<String, String>);
+
+impl Rows {
+    /// Splits the `name:value` lines of `INFO` or `CLUSTER INFO`.
+    pub(crate) fn from_lines(text: &str) -> Self {
+        Rows::from_pairs(text.lines().filter_map(|line| line.split_once(':')))
+    }
+
+    /// Splits a value such as `keys=10,expires=3`.
+    fn from_list(text: &str) -> Self {
+        Rows::from_pairs(text.split(',').filter_map(|pair| pair.split_once('=')))
+    }
+
+    fn from_pairs<'t>(pairs: impl Iterator<Item = (&'t str, &'t str)>) -> Self {
+        Rows(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    fn parse<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.text(name)?.parse().ok()
+    }
+}

@@ -1,0 +1,114 @@
+//! Parses what a sentinel knows about primaries, replicas and other sentinels (`addReplySentinelRedisInstance` in
+//! sentinel.c).
+
+use std::collections::BTreeMap;
+
+use super::Rows;
+use crate::RequestError;
+
+/// A primary that a sentinel monitors.
+#[derive(Debug, Clone)]
+pub struct Monitored {
+    pub primary: Instance,
+    pub quorum: Option<usize>,
+    /// How many other sentinels it knows, reachable or not.
+    pub other_sentinels: Option<usize>,
+    /// All rows of `SENTINEL MASTERS`. The catalog says which of them are settings.
+    pub options: BTreeMap<String, String>,
+    /// `None` if they were not requested.
+    pub peers: Option<MonitoredPeers>,
+}
+
+/// A sentinel's view of the replicas and other sentinels of one primary.
+#[derive(Debug, Clone)]
+pub struct MonitoredPeers {
+    /// `SENTINEL SLAVES`.
+    pub replicas: Result<Vec<Instance>, RequestError>,
+    /// `SENTINEL SENTINELS`.
+    pub sentinels: Result<Vec<Instance>, RequestError>,
+    /// `SENTINEL CKQUORUM`, which replies with a `NOQUORUM` error if a failover is impossible.
+    pub quorum_check: Result<String, RequestError>,
+}
+
+/// A server or another sentinel, as a sentinel sees it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent flags")]
+pub struct Instance {
+    pub host: String,
+    pub port: u16,
+    /// The `run_id` of a server, or the ID of a sentinel. `None` until it has answered once.
+    pub run_id: Option<String>,
+    /// The `replica-priority` of a replica.
+    pub priority: Option<u32>,
+    /// `s_down`: it has not answered this sentinel for `down-after-milliseconds`.
+    pub is_down: bool,
+    /// `o_down`: a quorum agrees.
+    pub is_agreed_down: bool,
+    pub is_disconnected: bool,
+    pub is_failing_over: bool,
+}
+
+/// A reply with one map for each instance.
+type InstanceRows = Result<Vec<BTreeMap<String, String>>, RequestError>;
+
+impl Monitored {
+    /// Parses `SENTINEL MASTERS` into the primaries by master name, without their peers.
+    pub(crate) fn parse_all(reply: InstanceRows) -> Result<BTreeMap<String, Self>, RequestError> {
+        let parse = |rows: Rows| {
+            let name = rows.text("name")?.to_owned();
+            let monitored = Monitored {
+                primary: Instance::parse(&rows)?,
+                quorum: rows.parse("quorum"),
+                other_sentinels: rows.parse("num-other-sentinels"),
+                options: rows.0,
+                peers: None,
+            };
+            Some((name, monitored))
+        };
+        reply?.into_iter().map(|rows| parse(Rows(rows)).ok_or(RequestError::Malformed)).collect()
+    }
+
+    /// The replicas that the sentinel is known to have.
+    pub fn replicas(&self) -> impl Iterator<Item = &Instance> {
+        self.peers.iter().flat_map(|peers| peers.replicas.iter().flatten())
+    }
+
+    /// The other sentinels that it is known to have.
+    pub fn sentinels(&self) -> impl Iterator<Item = &Instance> {
+        self.peers.iter().flat_map(|peers| peers.sentinels.iter().flatten())
+    }
+
+    /// Why `SENTINEL CKQUORUM` failed, if it did.
+    pub fn quorum_error(&self) -> Option<&RequestError> {
+        self.peers.as_ref()?.quorum_check.as_ref().err()
+    }
+}
+
+impl Instance {
+    /// Parses `SENTINEL SLAVES` or `SENTINEL SENTINELS`.
+    pub(crate) fn parse_all(reply: InstanceRows) -> Result<Vec<Self>, RequestError> {
+        reply?.into_iter().map(|rows| Instance::parse(&Rows(rows)).ok_or(RequestError::Malformed)).collect()
+    }
+
+    fn parse(rows: &Rows) -> Option<Self> {
+        let flags: Vec<&str> = rows.text("flags")?.split(',').collect();
+        Some(Instance {
+            host: rows.text("ip")?.to_owned(),
+            port: rows.parse("port")?,
+            run_id: rows.text("runid").filter(|id| !id.is_empty()).map(str::to_owned),
+            priority: rows.parse("slave-priority"),
+            is_down: flags.contains(&"s_down"),
+            is_agreed_down: flags.contains(&"o_down"),
+            is_disconnected: flags.contains(&"disconnected"),
+            is_failing_over: flags.contains(&"failover_in_progress"),
+        })
+    }
+
+    pub fn is_reachable(&self) -> bool {
+        !(self.is_down || self.is_agreed_down || self.is_disconnected)
+    }
+
+    pub fn address(&self) -> (String, u16) {
+        (self.host.clone(), self.port)
+    }
+}

@@ -1,0 +1,82 @@
+//! Replies and states that are hard to get from real servers.
+
+use super::*;
+
+fn observed(info: &str) -> Observed {
+    Observed::from_rows(&Rows::from_lines(&info.replace(' ', "\r\n")))
+}
+
+/// The members `a`, `b` and so on, at hosts of the same names. `a` is the initial primary.
+fn set(states: &[Option<Observed>]) -> ObservedSet<'_> {
+    let members = ('a'..).zip(states).map(|(name, state)| SetMember {
+        name: name.to_string(),
+        addresses: KnownAddresses { hosts: vec![name.to_string()], ports: vec![1] },
+        observed: state.as_ref(),
+        is_initial_primary: name == 'a',
+    });
+    ObservedSet { members: members.collect(), votes: Vec::new() }
+}
+
+const PRIMARY: &str = "role:master";
+const WITH_KEYS: &str = "role:master db0:keys=1,expires=0";
+
+fn replica_of(host: &str, state: &str) -> Observed {
+    observed(&format!("role:slave master_host:{host} master_port:1 master_link_status:{state}"))
+}
+
+#[test]
+fn what_cannot_be_parsed_is_unknown() {
+    let state = observed("role:master master_repl_offset:1x used_memory:NaN db3:keys=many");
+    assert_eq!(state.replication.as_ref().unwrap().offset, None);
+    assert_eq!((state.counters.number("used_memory"), state.counters.databases[&3].keys), (None, None));
+    assert!(state.has_keys());
+    for info in ["", "role:slave master_host:a", "role:slave master_host:a master_port:70000"] {
+        assert!(observed(info).replication.is_none(), "{info}");
+    }
+    let without_address = BTreeMap::from([("flags".to_owned(), "slave".to_owned())]);
+    assert_eq!(Instance::parse_all(Ok(vec![without_address])), Err(RequestError::Malformed));
+}
+
+#[test]
+fn a_link_is_up_only_if_both_sides_say_so() {
+    let listed = |rest: &str| Some(observed(&format!("{PRIMARY} slave0:port=1,{rest}")));
+    for (primary, replica, link) in [
+        (listed("ip=b,state=online,lag=1"), "up", Link::Up),
+        (listed("ip=nat,state=online,lag=1"), "up", Link::Up),
+        (listed("ip=c,state=online,lag=1"), "up", Link::Down),
+        (listed("ip=b,state=online,lag=3"), "up", Link::Lagging),
+        (listed("ip=b,state=online,lag=?"), "up", Link::Lagging),
+        (listed("ip=b,state=online,lag=1"), "down", Link::Down),
+        (listed("ip=b,state=wait_bgsave,lag=0"), "down", Link::Syncing),
+        (Some(observed(PRIMARY)), "down master_sync_in_progress:1", Link::Syncing),
+        (Some(observed(PRIMARY)), "up", Link::Down),
+        (None, "up", Link::Up),
+    ] {
+        let states = [primary, Some(replica_of("a", replica)), None];
+        let expected = Role::Replica { primary: Some("a".to_owned()), link };
+        assert_eq!(set(&states).role("b"), Some(expected), "{states:?}");
+    }
+}
+
+#[test]
+fn a_primary_at_an_unknown_address_is_found_by_its_replication_id() {
+    let states =
+        [Some(observed("role:master master_replid:7f")), Some(replica_of("proxy", "up master_replid:7f"))];
+    assert_eq!(set(&states).role("b").unwrap().primary(), Some("a"));
+}
+
+#[test]
+fn sentinels_outweigh_keys_and_keys_outweigh_replicas() {
+    let states = [Some(observed(PRIMARY)), Some(observed(WITH_KEYS)), Some(replica_of("a", "up"))];
+    let mut set = set(&states);
+    assert_eq!(set.primary().unwrap().name, "b");
+    let vote = Instance { host: "a".to_owned(), port: 1, ..Instance::default() };
+    set.votes.push(&vote);
+    assert_eq!(set.primary().unwrap().name, "a");
+}
+
+#[test]
+fn a_primary_that_nobody_follows_does_not_replace_one_that_is_down() {
+    let states = [Some(observed(PRIMARY)), None, Some(replica_of("b", "down"))];
+    assert_eq!(set(&states).primary().unwrap().name, "b");
+}
