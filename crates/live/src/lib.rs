@@ -86,8 +86,9 @@ pub use self::login::{LoginSource, PasswordSource};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
-    ClusterNode, ClusterNodes, Instance, KnownAddresses, Link, ListedReplica, Monitored, MonitoredPeers,
-    Observed, ObservedSet, PrimaryClaim, Role, SetMember, Upstream, same_host,
+    ClusterNode, ClusterNodes, ClusterView, Counters, Instance, KnownAddresses, Link, ListedReplica,
+    Monitored, MonitoredPeers, Observed, ObservedSet, PrimaryClaim, Replication, Role, SetMember, Upstream,
+    same_host,
 };
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};

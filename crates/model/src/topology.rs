@@ -542,7 +542,10 @@ pub struct Shard {
     pub primary: usize,
     /// The initial replicas.
     pub replicas: Vec<usize>,
+    /// Its slots in a new cluster.
     pub slots: Slots,
+    /// Whether it must keep exactly these slots. Otherwise it only needs as many.
+    pub has_pinned_slots: bool,
 }
 
 impl Shard {

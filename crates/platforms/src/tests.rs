@@ -135,6 +135,7 @@ fn make_cluster(deployment: &mut Deployment) {
         primary,
         replicas: vec![replica],
         slots: Slots(slots),
+        has_pinned_slots: true,
     };
     deployment.topology = Topology::Cluster {
         shards: vec![

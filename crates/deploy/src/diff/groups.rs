@@ -4,19 +4,27 @@ use std::collections::BTreeSet;
 
 use cachewright_model::{Deployment, Model, SLOT_COUNT, Shard, Topology};
 
+use super::Diff;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::plan::moved_slots;
 
-pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
-    let mut changes = Vec::new();
-    for deployment in new.servers() {
+/// Adds the changes of all deployments except those in `settled`, which have no nodes to compare.
+pub(super) fn add_changes(old: &Model, new: &Model, settled: &[String], diff: &mut Diff<'_>) {
+    for deployment in new.servers().filter(|deployment| !settled.contains(&deployment.name.value)) {
         let name = &deployment.name.value;
         let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
-        let (before, after) = ((old, previous), (new, deployment));
-        let layout = slot_assignment_change(before, after).or_else(|| membership_change(before, after));
+        let (before, after) = (shards(old, previous), shards(new, deployment));
+        let moved = if before.is_empty() || after.is_empty() { 0 } else { moved_slots(old, new, name) };
+        diff.moved_slots += moved;
+        let layout = if moved > 0 {
+            Some(slots_change(previous, [before.len(), after.len()], moved))
+        } else {
+            membership_change(&before, &after)
+        };
         let found = topology_change(previous, deployment).into_iter().chain(layout);
-        changes.extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
+        diff.deployments
+            .extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
     }
-    changes
 }
 
 fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
@@ -31,42 +39,33 @@ fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Cha
     Some(Change { action, ..Change::new(Subject::Topology, ChangeClass::Changed, wanted, live) })
 }
 
-/// A slot moves unless a server that has it now is still in its shard afterwards.
-fn slot_assignment_change(old: (&Model, &Deployment), new: (&Model, &Deployment)) -> Option<Change> {
-    let (old_shards, new_shards) = (shards(old), shards(new));
-    let kept = new_shards.iter().map(|(addresses, slots)| {
-        let continued = old_shards.iter().filter(|(old, _)| !old.is_disjoint(addresses));
-        continued.map(|(_, old)| old.intersection(slots).count()).max().unwrap_or(0)
-    });
-    let moved = usize::from(SLOT_COUNT) - kept.sum::<usize>();
-    let [live, wanted] = [&old_shards, &new_shards].map(|all| ComparedValue::Text(all.len().to_string()));
+fn slots_change(previous: &Deployment, [before, after]: [usize; 2], moved: usize) -> Change {
+    let [live, wanted] = [before, after].map(|count| ComparedValue::Text(count.to_string()));
     let change = Change::new(Subject::Slots(moved.to_string()), ChangeClass::Changed, wanted, live);
-    let is_pinned = old.1.cluster_members().iter().all(|member| member.is_pinned);
-    let note = "fewer slots move if you pin the nodes first: see `cachewright place`";
-    (moved > 0 && !old_shards.is_empty() && !new_shards.is_empty())
-        .then(|| if is_pinned { change } else { change.note(note) })
+    // Only the slots of new or removed shards must move. Each of their shares may be rounded up.
+    let needed = usize::from(SLOT_COUNT).div_ceil(before.max(after)) * before.abs_diff(after);
+    if moved > needed && !previous.cluster_members().iter().all(|member| member.is_pinned) {
+        return change.note("fewer slots move if you pin the nodes first: see `cachewright place`");
+    }
+    change
 }
 
 /// Reports replicas that change their shard, and copy all of its data.
-fn membership_change(old: (&Model, &Deployment), new: (&Model, &Deployment)) -> Option<Change> {
-    let (old_shards, new_shards) = (shards(old), shards(new));
-    let sources = |(addresses, _): &ShardContent| {
-        old_shards.iter().filter(|(old, _)| !old.is_disjoint(addresses)).count()
-    };
+fn membership_change<'m>(before: &[ShardAddresses<'m>], after: &[ShardAddresses<'m>]) -> Option<Change> {
+    let is_mixed =
+        |shard: &ShardAddresses<'m>| before.iter().filter(|old| !old.is_disjoint(shard)).count() > 1;
     let [live, wanted] = ["as they are", "in other shards"].map(|text| ComparedValue::Text(text.to_owned()));
-    let change = Change::new(Subject::Cluster, ChangeClass::Changed, wanted, live);
-    new_shards.iter().any(|shard| sources(shard) > 1).then_some(change)
+    after.iter().any(is_mixed).then(|| Change::new(Subject::Cluster, ChangeClass::Changed, wanted, live))
 }
 
-/// The addresses of a shard's servers, and its slots.
-type ShardContent<'m> = (BTreeSet<(&'m str, u16)>, BTreeSet<u16>);
+/// The addresses of a shard's servers.
+type ShardAddresses<'m> = BTreeSet<(&'m str, u16)>;
 
-fn shards<'m>((model, deployment): (&'m Model, &Deployment)) -> Vec<ShardContent<'m>> {
+fn shards<'m>(model: &'m Model, deployment: &Deployment) -> Vec<ShardAddresses<'m>> {
     let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
-    let content = |shard: &Shard| {
+    let addresses = |shard: &Shard| {
         let nodes = shard.nodes().map(|index| &deployment.nodes[index]);
-        let addresses = nodes.map(|node| (model.host(node.host).address.value.as_str(), node.port));
-        (addresses.collect(), shard.slots.iter().collect())
+        nodes.map(|node| (model.host(node.host).address.value.as_str(), node.port)).collect()
     };
-    shards.iter().map(content).collect()
+    shards.iter().map(addresses).collect()
 }

@@ -42,6 +42,8 @@ pub struct Diff<'m> {
     pub nodes: Vec<NodeDiff<'m>>,
     /// What changes for a deployment as a whole.
     pub deployments: Vec<(String, Change)>,
+    /// Slots of clusters that move to another shard.
+    pub moved_slots: usize,
     /// Empty in a diff of two specs.
     pub diagnostics: Vec<UpgradeDiagnostics>,
 }
@@ -125,11 +127,7 @@ impl Diff<'_> {
         summary.partly_compared =
             diagnostics.clone().filter(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED).count();
         summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
-        let slots = self.deployments.iter().filter_map(|(_, change)| match &change.subject {
-            Subject::Slots(count) => count.parse::<usize>().ok(),
-            _ => None,
-        });
-        summary.moved_slots = slots.sum();
+        summary.moved_slots = self.moved_slots;
         (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&self.deployments);
         for changes in self.deployments.chunk_by(|a, b| a.0 == b.0) {
             let has = |is_it: fn(&Subject) -> bool| {
@@ -234,7 +232,7 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
     diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
     diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
-    diff.deployments = groups::changes(old.model, new.model);
+    groups::add_changes(old.model, new.model, &settled, &mut diff);
     diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
     diff.deployments.retain(|(name, _)| !settled.contains(name));
     diff.deployments.extend(of_groups);

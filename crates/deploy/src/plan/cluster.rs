@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::Role;
+use cachewright_model::placement::{ShardSlots, wanted_slots};
 use cachewright_model::{SLOT_COUNT, Slots};
 
 use super::group::{DeclaredShard, Group, GroupKind, Member, OpenSlot, Status};
@@ -178,6 +179,7 @@ impl Planner<'_> {
             }
             leaders.push((self.group.leader(&shard).ok_or(Unpredictable)?.name.clone(), shard));
         }
+        self.keep_unpinned_slots(&mut leaders);
         // Replicas first, so that a new shard has them before it gets keys.
         self.attach_replicas(&leaders);
         while let Some((from, to, slots)) = self.next_move(&leaders) {
@@ -186,6 +188,20 @@ impl Planner<'_> {
         // Again, for the former primaries that have now given away all their slots.
         self.attach_replicas(&leaders);
         Ok(())
+    }
+
+    /// Replaces the declared slots of each shard with those that take the fewest moves.
+    fn keep_unpinned_slots(&self, leaders: &mut [(String, DeclaredShard)]) {
+        let none = Slots::default();
+        let shards = leaders.iter().map(|(leader, shard)| {
+            let state = self.group.member(leader).and_then(|leader| leader.cluster.as_ref());
+            let current = state.map_or(&none, |state| &state.slots);
+            ShardSlots { declared: &shard.slots, is_pinned: shard.has_pinned_slots, current }
+        });
+        let wanted = wanted_slots(&shards.collect::<Vec<_>>());
+        for ((_, shard), slots) in leaders.iter_mut().zip(wanted) {
+            shard.slots = slots;
+        }
     }
 
     fn attach_replicas(&mut self, leaders: &[(String, DeclaredShard)]) {

@@ -36,6 +36,7 @@ pub struct DeclaredShard {
     /// The initial primary comes first.
     pub members: Vec<String>,
     pub slots: Slots,
+    pub has_pinned_slots: bool,
 }
 
 /// A server. Members refer to each other by name.
@@ -215,6 +216,7 @@ impl Group {
                 let shard = |shard: &Shard| DeclaredShard {
                     members: shard.nodes().map(name_of).collect(),
                     slots: shard.slots.clone(),
+                    has_pinned_slots: shard.has_pinned_slots,
                 };
                 match &deployment.topology {
                     Topology::Standalone => GroupKind::Standalone,

@@ -24,6 +24,7 @@ pub(crate) use self::condition::{Condition, Problem};
 pub(crate) use self::group::{Activity, Group, GroupKind, Member, Status};
 pub(crate) use self::observed::{ObservedNode, OnHost, UnitState, for_drift, groups};
 pub use self::predicted::for_diff;
+pub(crate) use self::predicted::moved_slots;
 use self::step::{Blocker, Phase};
 pub use self::step::{Operation, Step};
 pub(crate) use self::work::{RestartReason, Update};

@@ -11,7 +11,7 @@ use cachewright_servers::catalog::Version;
 use super::group::{ClusterState, Data, Group, Member, PeerView, SentinelView, Status, Watcher};
 use super::step::Blocker;
 use super::work::{Circumstances, RestartReason, Work, saves_data};
-use super::{Goal, Step, plan};
+use super::{Goal, Operation, Step, plan};
 use crate::diff::Diff;
 
 /// The first version with `FAILOVER`.
@@ -35,6 +35,23 @@ pub fn for_diff(old: &Model, new: &Model, diff: &Diff<'_>) -> Vec<Step> {
     let watchers: Vec<Vec<Watcher>> = groups.iter().map(|group| specs.watchers(group, &groups)).collect();
     groups.iter_mut().zip(watchers).for_each(|(group, watchers)| group.watchers = watchers);
     plan(&groups, &Goal::Everything)
+}
+
+/// How many slots of a cluster move between two specs, on any platform: as many as the planner's steps move.
+pub(crate) fn moved_slots(old: &Model, new: &Model, cluster: &str) -> usize {
+    let specs = Specs { old, new, old_nodes: by_address(old), new_nodes: by_address(new) };
+    let nodes = |model| AnyNode::all(model).filter(|node| node.group_dir() == cluster);
+    let declared = nodes(new).map(|node| specs.declared(&node, &Diff::default()));
+    let removed = nodes(old).filter(|node| !specs.new_nodes.contains_key(&address(old, node)));
+    // Other work moves no slots, but a manual step would end the plan before they move.
+    let members = declared.chain(removed.map(|node| specs.running(&node)));
+    let members = members.map(|member| Member { work: Work::default(), ..member }).collect();
+    let steps = plan(&[Group { members, ..Group::new(new, cluster) }], &Goal::Everything);
+    let counts = steps.iter().map(|step| match &step.operation {
+        Operation::MoveSlots { slots, .. } => usize::from(slots.count()),
+        _ => 0,
+    });
+    counts.sum()
 }
 
 type NodeAddress<'m> = (&'m str, u16);

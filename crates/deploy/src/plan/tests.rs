@@ -84,6 +84,7 @@ fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
     let shard = |(name, _, wanted): &(&str, Slots, Slots)| DeclaredShard {
         members: vec![(*name).to_owned()],
         slots: wanted.clone(),
+        has_pinned_slots: true,
     };
     let kind = GroupKind::Cluster(shards.iter().map(shard).collect());
     Group { kind, members: shards.iter().map(member).collect(), ..replicated() }

@@ -121,7 +121,13 @@ fn node_layout(
         .filter_map(|shard| {
             let (primary, replicas) = shard.nodes.split_first()?;
             let id = ShardId(shard.number);
-            Some(Shard { id, primary: *primary, replicas: replicas.to_vec(), slots: shard.slots.clone() })
+            Some(Shard {
+                id,
+                primary: *primary,
+                replicas: replicas.to_vec(),
+                slots: shard.slots.clone(),
+                has_pinned_slots: shard.has_pinned_slots,
+            })
         })
         .collect();
     NodeLayout { bare_nodes, topology: Topology::Cluster { shards }, all_nodes_resolved: true }

@@ -26,6 +26,7 @@ mod repin;
 pub mod report;
 mod round_robin;
 mod separate;
+mod shares;
 pub(crate) mod slots;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,7 @@ use self::hosts::HostTable;
 pub(crate) use self::pins::Pin;
 pub(crate) use self::problem::PlacementProblem;
 pub use self::repin::repin;
+pub use self::shares::{ShardSlots, wanted_slots};
 pub(crate) use self::slots::InvalidSlots;
 use self::unpinned::place_unpinned;
 use super::topology::{HostId, Slots};
@@ -95,6 +97,7 @@ pub(crate) struct PlacedShard {
     /// The nodes as indexes in [`Placement::nodes`], the initial primary first. Empty if there are no hosts.
     pub nodes: Vec<usize>,
     pub slots: Slots,
+    pub has_pinned_slots: bool,
 }
 
 /// A placed cluster. It may be incomplete if there are problems.
@@ -136,6 +139,8 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     let mut layout_problems = Vec::new();
     problem::find_colocated(&host_table, &groups, &mut layout_problems);
     let slots = slots::assign(&groups, &mut layout_problems);
+    let has_slots = |node: &AssignedNode| node.pin.as_ref().is_some_and(|pin| pin.slots.is_some());
+    let pinned: Vec<bool> = groups.iter().map(|group| group.iter().any(has_slots)).collect();
     let (nodes, members) = assign_names_and_ports(request, &host_table, groups, &mut layout_problems);
     // After an invalid pin, other problems are just consequences.
     if problems.is_empty() {
@@ -144,8 +149,14 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     let shards = members
         .into_iter()
         .zip(slots)
+        .zip(pinned)
         .zip(1..)
-        .map(|((nodes, slots), number)| PlacedShard { number, nodes, slots })
+        .map(|(((nodes, slots), has_pinned_slots), number)| PlacedShard {
+            number,
+            nodes,
+            slots,
+            has_pinned_slots,
+        })
         .collect();
     Placement { nodes, shards, problems }
 }

@@ -505,6 +505,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         primary: shard.nodes[0],
         replicas: shard.nodes[1..].to_vec(),
         slots: shard.slots.clone(),
+        has_pinned_slots: shard.has_pinned_slots,
     };
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, VersionRange::minor(7, 2), build);

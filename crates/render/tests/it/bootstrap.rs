@@ -218,6 +218,7 @@ fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
         primary: index,
         replicas: vec![index + 3],
         slots,
+        has_pinned_slots: true,
     });
     builder.model.deployments[0].topology = Topology::Cluster { shards: shards.collect() };
     builder.start()

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState, same_host};
+use cachewright_model::placement::{ShardSlots, wanted_slots};
 use cachewright_model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_render::{meet_address, port_setting};
 
@@ -220,7 +221,9 @@ impl<'s> ClusterComparison<'s> {
         }
         // A single node, or one that knows no others, says nothing about the slots of other nodes.
         let formed = joined.len() > 1;
-        for (shard, primary) in self.shards.iter().zip(primaries) {
+        for ((shard, primary), wanted) in
+            self.shards.iter().zip(primaries).zip(self.wanted_slots(primaries, &owner))
+        {
             // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
             // of all.
             let shard_members = || joined.iter().filter(|member| self.is_in_shard(member.server.node, shard));
@@ -231,7 +234,7 @@ impl<'s> ClusterComparison<'s> {
             let is_known = primary.is_some();
             let primary = primary.as_deref().unwrap_or_default();
             let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
-            for slot in shard.slots.0.iter().flat_map(|range| range.first..=range.last) {
+            for slot in wanted.iter() {
                 let actual_owner = owner.get(usize::from(slot)).copied().flatten();
                 // Without a known primary, any node may be the right one.
                 if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
@@ -260,6 +263,26 @@ impl<'s> ClusterComparison<'s> {
             }
         }
         unserved
+    }
+
+    /// The slots that `apply` would give each shard. `owner` has the ID of the node that serves each slot.
+    fn wanted_slots(&self, primaries: &[Option<String>], owner: &[Option<&str>]) -> Vec<Slots> {
+        let mut by_id: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
+        for (slot, id) in (0..SLOT_COUNT).zip(owner) {
+            if let Some(id) = id {
+                by_id.entry(id).or_default().push(slot);
+            }
+        }
+        // If two shards seem to have the same primary, the first gets its slots.
+        let mut take = |id: &Option<String>| by_id.remove(id.as_deref()?);
+        let current: Vec<Slots> =
+            primaries.iter().map(|id| take(id).into_iter().flatten().collect()).collect();
+        let shards = self.shards.iter().zip(&current).map(|(shard, current)| ShardSlots {
+            declared: &shard.slots,
+            is_pinned: shard.has_pinned_slots,
+            current,
+        });
+        wanted_slots(&shards.collect::<Vec<_>>())
     }
 
     /// Reports nodes that are not in the spec, once each.
