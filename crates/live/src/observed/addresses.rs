@@ -30,7 +30,7 @@ impl KnownAddresses {
             Some(setting?.value.to_string())
         };
         let mut hosts = vec![model.host(node.host()).address.value.clone()];
-        hosts.extend(ANNOUNCED_HOSTS.into_iter().filter_map(announced));
+        hosts.extend(ANNOUNCED_HOSTS.into_iter().filter_map(announced).filter(|host| !host.is_empty()));
         let mut ports = node.ports();
         ports.extend(ANNOUNCED_PORTS.into_iter().filter_map(|name| announced(name)?.parse::<u16>().ok()));
         KnownAddresses { hosts, ports }
