@@ -39,7 +39,7 @@ pub use {
 /// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
 ///
 /// It reads only files in the spec's repository. Every problem, including an unreadable file, is in
-/// [`Compiled::diagnostics`]. Their text is not redacted: a message can quote a secret that was written into the spec.
+/// [`Compiled::diagnostics`]. Their text has no secrets, but [`Compiled::sources`] has the files as they are.
 pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
     let input = Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
     let mut compiled = input.compile(cli::clock::today());

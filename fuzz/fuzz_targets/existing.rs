@@ -30,7 +30,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     human::render(
         &checked.diagnostics,
         &checked.sources,
-        &PrintOptions { color: false, redact: &checked.secret_spans() },
+        &PrintOptions::default(),
     );
     if !stack.servers.is_empty() {
         let _ = import("fuzz", &stack, release, today);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::{PrintOptions, ci, human, repeats};
-use cachewright_diagnostic::{Level, Span, builtin, pluralize};
+use cachewright_diagnostic::{Level, builtin, pluralize};
 use cachewright_lint::Compiled;
 use cachewright_lint::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_model::sizing::{estimate, report};
@@ -113,10 +113,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
 
 fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], output: &mut Output) {
     let results = || run.results().map(|(_, compiled)| compiled);
-    let secrets: Vec<Vec<Span>> = results()
-        .map(|compiled| if compiled.diagnostics.is_empty() { Vec::new() } else { compiled.secret_spans() })
-        .collect();
-    let reports: Vec<CheckReport<'_>> = results().zip(&secrets).map(spec_report).collect();
+    let reports: Vec<CheckReport<'_>> = results().map(spec_report).collect();
     let inventory = Inventory {
         servers: run.servers(),
         silenced: results().map(|compiled| compiled.silenced.len()).sum(),
@@ -158,18 +155,17 @@ fn print_report(args: &CheckArgs, run: &CheckRun, fixed: &[FixedDiagnostics], ou
 fn save_fixes(outcome: &FixOutcome, reader: &ConfinedReader, output: &mut Output) -> Result<(), Exit> {
     save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
-        let options = PrintOptions { color: false, redact: &fixed.secret_spans };
-        output.eprint(human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
+        output.eprint(human::fixed_lines(&fixed.diagnostics, &fixed.sources));
     }
     Ok(())
 }
 
-fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> CheckReport<'a> {
-    CheckReport { diagnostics: &compiled.diagnostics, sources: &compiled.sources, redact: secrets }
+fn spec_report(compiled: &Compiled) -> CheckReport<'_> {
+    CheckReport { diagnostics: &compiled.diagnostics, sources: &compiled.sources }
 }
 
 fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
-    CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources, redact: &fixed.secret_spans }
+    CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources }
 }
 
 fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Inventory, output: &mut Output) {
@@ -186,7 +182,7 @@ fn print_servers(run: &CheckRun, reports: &[CheckReport<'_>], inventory: &Invent
 /// Whoever names a spec knows its servers, so there is no table.
 fn print_specs(run: &CheckRun, reports: &[CheckReport<'_>], silenced: usize, output: &mut Output) {
     for ((path, compiled), report) in run.results().zip(reports) {
-        let options = PrintOptions { color: output.stdout_uses_color(), redact: report.redact };
+        let options = PrintOptions { color: output.stdout_uses_color() };
         output.print(human::render(report.diagnostics, report.sources, &options));
         if compiled.diagnostics.is_empty() {
             output.print(no_findings_message(&path.to_string_lossy(), compiled));

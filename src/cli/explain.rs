@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright_diagnostic::Redaction;
 use cachewright_explain::origin::{OriginReport, node_error, setting_error};
 use cachewright_explain::{Page, VersionFilter, explain, list, markdown};
 use cachewright_lint::Compiled;
@@ -130,14 +129,13 @@ fn explain_node(query: &NodeQuery<'_>, args: &ExplainArgs, output: &mut Output) 
         return output.usage_error(NO_DEFAULT_SPEC);
     }
     let compiled = args.file_access.compile_spec(path);
-    let redaction = Redaction::new(&compiled.sources, &compiled.secret_spans());
     let exit = match &compiled.model {
-        Some(model) => match origins(query, args.format, &compiled, model, &redaction) {
+        Some(model) => match origins(query, args.format, &compiled, model) {
             Ok(text) => {
                 output.print_paged(&text);
                 Exit::Clean
             }
-            Err(message) => output.usage_error(redaction.redact_message(&message)),
+            Err(message) => output.usage_error(message),
         },
         None => Exit::Usage,
     };
@@ -154,7 +152,6 @@ fn origins(
     format: PlainFormat,
     compiled: &Compiled,
     model: &Model,
-    redaction: &Redaction,
 ) -> Result<String, String> {
     let node = AnyNode::find(model, query.node).map_err(|error| node_error(query.node, &error))?;
     let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
@@ -162,7 +159,7 @@ fn origins(
         Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
         None => explainer.all(),
     };
-    let report = OriginReport { node, sources: &compiled.sources, redaction };
+    let report = OriginReport { node, sources: &compiled.sources };
     Ok(match format {
         PlainFormat::Human => report.render(&explanations),
         PlainFormat::Json => report.json(&explanations),

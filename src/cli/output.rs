@@ -143,7 +143,7 @@ impl Output {
 
     /// Prints the diagnostics of a spec to standard error.
     pub(super) fn print_diagnostics(&mut self, compiled: &Compiled) {
-        let options = PrintOptions { color: self.stderr_uses_color(), redact: &compiled.secret_spans() };
+        let options = PrintOptions { color: self.stderr_uses_color() };
         self.eprint(human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 

@@ -122,8 +122,7 @@ fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> 
 /// Prints errors in custom templates as diagnostics, and other errors with the path of their file.
 pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
     let diagnostics = template_diagnostics(errors);
-    let secrets = compiled.secret_spans_with(&diagnostics);
-    let options = PrintOptions { color: output.stderr_uses_color(), redact: &secrets };
+    let options = PrintOptions { color: output.stderr_uses_color() };
     output.eprint(human::render(&diagnostics, &compiled.sources, &options));
     for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
         output.eprint(format!("error: {error}\n"));

@@ -1,6 +1,6 @@
 //! docs/json.md lists exactly the fields of `check --format=json`.
 
-use cachewright_diagnostic::output::{PrintOptions, json};
+use cachewright_diagnostic::output::json;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Sources, builtin};
 
 use crate::support::cli::run_in;
@@ -41,7 +41,7 @@ fn example() -> (Diagnostics, Sources) {
 fn every_field_is_documented_and_every_documented_field_is_there() {
     let (diagnostics, sources) = example();
     let doc = include_str!("../../docs/json.md").split("## Other documents").next().unwrap();
-    let text = json::render(&diagnostics, &sources, &PrintOptions::default());
+    let text = json::render(&diagnostics, &sources);
     let mut fields = Vec::new();
     collect(&serde_json::from_str(&text).unwrap(), &mut fields);
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));

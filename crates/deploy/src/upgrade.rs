@@ -132,11 +132,9 @@ fn move_deployments(
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
 pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
     let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
-    let remaining =
-        new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secret_spans(), false));
-    let fixed =
-        new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secret_spans.clone(), true));
-    let batches = remaining.chain(fixed).map(|(diagnostics, sources, secrets, is_fixed)| {
+    let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, false));
+    let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, true));
+    let batches = remaining.chain(fixed).map(|(diagnostics, sources, is_fixed)| {
         let new = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
         let diagnostics = new.map(|diagnostic| Diagnostic {
             level: if is_fixed { Level::Info } else { diagnostic.level },
@@ -147,7 +145,6 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Upgrad
         UpgradeDiagnostics {
             diagnostics: diagnostics.collect(),
             sources: sources.clone(),
-            secrets,
             is_auto_fixable: is_fixed,
         }
     });

@@ -44,7 +44,9 @@
 //! real file and a [`Provenance`]: verbatim (a fix may edit it), derived, confidential (never printed) or unknown (a
 //! placeholder). Converting it to a `String` loses both.
 //!
-//! [`Redaction`] hides secrets: by span in source excerpts, and by value in messages.
+//! Whoever reads a file marks its secrets with [`Sources::mark_secrets`]. Excerpts and [`Sources::quote`] show [`MASK`]
+//! in their place, and text that is taken from the file keeps the mark. Nothing searches a finished message for secrets,
+//! so they must not get into one.
 
 pub mod builtin;
 mod duplicates;
@@ -56,10 +58,9 @@ mod help;
 mod mapped;
 pub mod output;
 mod owner;
-mod redact;
 mod rule;
+mod secrets;
 mod source;
-mod taint;
 mod wording;
 
 pub use self::duplicates::merge_duplicates;
@@ -69,11 +70,10 @@ pub use self::fix::{Applicability, Edit};
 pub use self::help::{ArgLayout, Audience, Help, Literal, Notation, SettingsPlace, Suggestion, Syntax};
 pub use self::mapped::{MappedText, Provenance};
 pub use self::owner::Owner;
-pub(crate) use self::redact::clamp_span;
-pub use self::redact::{MASK, Redaction};
 pub use self::rule::{Enabled, Rule, RuleGroup, Tag};
+pub use self::secrets::MASK;
+pub(crate) use self::source::clamp_span;
 pub use self::source::{Source, SourceId, Sources, Span, Spanned};
-pub use self::taint::TaintedWords;
 pub use self::wording::{closest_match, io_error_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.

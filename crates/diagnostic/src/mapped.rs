@@ -7,6 +7,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::secrets::merge;
 use super::{Sources, Span};
 
 /// What may be done with a piece of text, from least to most restricted.
@@ -16,7 +17,7 @@ pub enum Provenance {
     Verbatim,
     /// Follows from what is at its span: an escape sequence, or a default of the image named there.
     Derived,
-    /// From an env file or a Secret. It is checked, but never printed.
+    /// From an env file or a Secret. It is checked, but never printed or copied.
     Confidential,
     /// Only known at run time. The text is a placeholder, `${NAME}`.
     Unknown,
@@ -28,6 +29,8 @@ struct Segment {
     /// Always in a real file.
     origin: Span,
     provenance: Provenance,
+    /// Whether it was written where a password goes. That does not keep a fix or `import` from using it.
+    is_marked: bool,
 }
 
 /// A string with a source map. Cheap to clone, and dereferences to `str`.
@@ -41,7 +44,7 @@ pub struct MappedText {
 impl MappedText {
     pub fn new(text: impl Into<String>, origin: Span, provenance: Provenance) -> Self {
         let text = text.into();
-        let segment = Segment { range: 0..text.len(), origin, provenance };
+        let segment = Segment { range: 0..text.len(), origin, provenance, is_marked: false };
         MappedText { text: Arc::new(text), segments: Arc::new(vec![segment]) }
     }
 
@@ -80,9 +83,62 @@ impl MappedText {
 
     /// Each part with its own origin and provenance.
     pub fn parts(&self) -> impl Iterator<Item = MappedText> {
+        self.segments.iter().map(|part| MappedText {
+            text: Arc::new(self.text[part.range.clone()].to_owned()),
+            segments: Arc::new(vec![Segment { range: 0..part.range.len(), ..*part }]),
+        })
+    }
+
+    /// Whether a part of it must not be printed: it is confidential, or marked as a password.
+    pub fn is_secret(&self) -> bool {
         self.segments
             .iter()
-            .map(|part| Self::new(&self.text[part.range.clone()], part.origin, part.provenance))
+            .any(|segment| segment.is_marked || segment.provenance == Provenance::Confidential)
+    }
+
+    /// Marks these byte ranges as passwords. A placeholder only names one, so it gets no mark.
+    #[must_use]
+    pub fn with_secrets(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> Self {
+        self.with_changed_segments(ranges, |segment| {
+            segment.is_marked |= segment.provenance != Provenance::Unknown;
+        })
+    }
+
+    /// Declares that these byte ranges are no secrets, wherever they come from.
+    #[must_use]
+    pub fn with_public(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> Self {
+        self.with_changed_segments(ranges, |segment| {
+            segment.is_marked = false;
+            if segment.provenance == Provenance::Confidential {
+                segment.provenance = Provenance::Derived;
+            }
+        })
+    }
+
+    fn with_changed_segments(
+        &self,
+        ranges: impl IntoIterator<Item = Range<usize>>,
+        change: impl Fn(&mut Segment),
+    ) -> Self {
+        let widen = |range: Range<usize>| {
+            self.text.floor_char_boundary(range.start)..self.text.ceil_char_boundary(range.end)
+        };
+        let ranges = merge(ranges.into_iter().map(widen).collect());
+        if ranges.is_empty() {
+            return self.clone();
+        }
+        let (mut changed, mut position) = (MappedText::default(), 0);
+        for range in ranges {
+            changed.push(&self.slice(position..range.start));
+            position = range.end;
+            let mut part = self.slice(range);
+            for segment in Arc::make_mut(&mut part.segments) {
+                change(segment);
+            }
+            changed.push(&part);
+        }
+        changed.push(&self.slice(position..self.len()));
+        changed
     }
 
     /// Where it was written: the first part, and those that follow it closely in the same file.
@@ -146,10 +202,17 @@ impl MappedText {
         self.split_once(separator).map(|(before, after)| (self.slice_ref(before), self.slice_ref(after)))
     }
 
-    /// Text that was computed from this one. It stays confidential or unknown.
+    /// Text that was computed from this one. It stays secret or unknown.
     #[must_use]
     pub fn with_text(&self, text: impl Into<String>) -> Self {
-        Self::new(text, self.span(), self.provenance().max(Provenance::Derived))
+        let text = text.into();
+        let segment = Segment {
+            range: 0..text.len(),
+            origin: self.span(),
+            provenance: self.provenance().max(Provenance::Derived),
+            is_marked: self.segments.iter().any(|segment| segment.is_marked),
+        };
+        MappedText { text: Arc::new(text), segments: Arc::new(vec![segment]) }
     }
 
     /// The same text, located at `origin`: a variable's value where it is used.
@@ -159,6 +222,7 @@ impl MappedText {
             range: part.range.clone(),
             origin,
             provenance: part.provenance.max(Provenance::Derived),
+            is_marked: part.is_marked,
         };
         MappedText {
             text: self.text.clone(),
@@ -201,7 +265,7 @@ impl MappedText {
 impl Segment {
     fn is_continued_by(&self, next: &Segment) -> bool {
         let is_adjacent = self.origin.source == next.origin.source && self.origin.end == next.origin.start;
-        self.provenance == next.provenance
+        (self.provenance, self.is_marked) == (next.provenance, next.is_marked)
             && if self.provenance == Provenance::Verbatim { is_adjacent } else { self.origin == next.origin }
     }
 
@@ -215,7 +279,8 @@ impl Segment {
         };
         let provenance =
             if start == end { self.provenance.min(Provenance::Derived) } else { self.provenance };
-        Segment { range: start - window.start..end - window.start, origin, provenance }
+        let is_marked = self.is_marked && start < end;
+        Segment { range: start - window.start..end - window.start, origin, provenance, is_marked }
     }
 }
 

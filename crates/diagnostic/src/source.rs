@@ -1,10 +1,10 @@
 //! Source files, and spans in them.
 
-use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
-use super::{MappedText, Provenance, Syntax, TaintedWords};
+use super::{MappedText, Provenance, Syntax};
 
 /// The index of a file in [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -21,7 +21,7 @@ pub struct Span {
 
 impl Span {
     /// The range as `usize`, for slicing.
-    pub fn range(self) -> std::ops::Range<usize> {
+    pub fn range(self) -> Range<usize> {
         self.start as usize..self.end as usize
     }
 
@@ -96,6 +96,8 @@ pub struct Source {
     /// Set if this is not a file, but text that was assembled from files.
     map: Option<MappedText>,
     line_starts: Vec<u32>,
+    /// Empty for assembled text, whose map has the marks.
+    pub(crate) secrets: Vec<Range<usize>>,
 }
 
 impl fmt::Debug for Source {
@@ -110,7 +112,7 @@ impl Source {
         let line_starts = std::iter::once(0)
             .chain(text.bytes().enumerate().filter(|(_, b)| *b == b'\n').map(|(i, _)| offset(i + 1)))
             .collect();
-        Source { name, text, syntax: Syntax::Spec, map: None, line_starts }
+        Source { name, text, syntax: Syntax::Spec, map: None, line_starts, secrets: Vec::new() }
     }
 
     /// Whether it is text that was assembled from files.
@@ -129,7 +131,7 @@ impl Source {
 
     /// The byte range of a 1-based line, without its line break. Empty, at the end of the text, if the line does not
     /// exist.
-    pub fn line_range(&self, line: usize) -> std::ops::Range<usize> {
+    pub fn line_range(&self, line: usize) -> Range<usize> {
         let start_of = |line: usize| self.line_starts.get(line).map(|start| *start as usize);
         let Some(start) = line.checked_sub(1).and_then(start_of) else {
             return self.text.len()..self.text.len();
@@ -146,11 +148,6 @@ impl Source {
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
     files: Vec<Arc<Source>>,
-    /// What readers know must not be printed, such as the values of a Secret.
-    pub secret_spans: Vec<Span>,
-    /// The names of the variables that env files define.
-    pub confidential_variables: BTreeSet<String>,
-    pub tainted_words: TaintedWords,
 }
 
 impl Sources {
@@ -177,12 +174,24 @@ impl Sources {
         SourceId(offset(self.files.len() - 1))
     }
 
-    /// The text at a span, with its origins.
+    /// Replaces the text of a source from [`Self::add_mapped`]. Spans in it stay valid if only its marks change.
+    pub fn replace_mapped(&mut self, id: SourceId, text: &MappedText) {
+        let old = self.get(id);
+        let source = Source::new(old.name.clone(), text.to_string());
+        self.files[id.0 as usize] =
+            Arc::new(Source { syntax: old.syntax, map: Some(text.clone()), ..source });
+    }
+
+    /// The text at a span, with its origins and the marks on its secrets.
     pub fn mapped(&self, span: Span) -> MappedText {
-        match &self.get(span.source).map {
-            Some(map) => map.slice(span.range()),
-            None => MappedText::new(self.slice(span), span, Provenance::Verbatim),
+        let source = self.get(span.source);
+        if let Some(map) = &source.map {
+            return map.slice(span.range());
         }
+        let start = span.range().start;
+        let secrets = source.secrets_in(span.range());
+        MappedText::new(self.slice(span), span, Provenance::Verbatim)
+            .with_secrets(secrets.map(|secret| secret.start.saturating_sub(start)..secret.end - start))
     }
 
     /// The whole text of a source.
@@ -200,6 +209,10 @@ impl Sources {
         &self.files[id.0 as usize]
     }
 
+    pub(crate) fn get_mut(&mut self, id: SourceId) -> &mut Source {
+        Arc::make_mut(&mut self.files[id.0 as usize])
+    }
+
     /// The syntax of the file that contains `span`, or else of the first file.
     pub fn syntax(&self, span: Option<Span>) -> Syntax {
         self.files
@@ -207,11 +220,11 @@ impl Sources {
             .map_or(Syntax::Spec, |source| source.syntax)
     }
 
-    pub fn span(id: SourceId, range: std::ops::Range<usize>) -> Span {
+    pub fn span(id: SourceId, range: Range<usize>) -> Span {
         Span { source: id, start: offset(range.start), end: offset(range.end) }
     }
 
-    /// Empty if the span is out of range.
+    /// Empty if the span is out of range. It may be a secret: for a message, use [`Self::quote`].
     pub fn slice(&self, span: Span) -> &str {
         self.get(span.source).text.get(span.range()).unwrap_or("")
     }
@@ -256,6 +269,13 @@ impl fmt::Display for FilePosition<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.file, self.start.line, self.start.column)
     }
+}
+
+/// A span as a range, limited to its text and moved to character boundaries.
+pub(crate) fn clamp_span(source: &Source, span: Span) -> Range<usize> {
+    let start = source.text.floor_char_boundary(span.start as usize);
+    let end = source.text.ceil_char_boundary(span.end as usize).max(start);
+    start..end
 }
 
 fn offset(byte: usize) -> u32 {

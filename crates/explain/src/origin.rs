@@ -1,7 +1,7 @@
 //! The output of `cachewright explain NODE`: each setting's value, where it was set, what it overrides, and its default.
 
 use cachewright_diagnostic::output::json::to_pretty_json;
-use cachewright_diagnostic::{Redaction, Sources, Span, quoted_list};
+use cachewright_diagnostic::{MASK, Sources, Span, quoted_list};
 use cachewright_model::{
     AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, SettingSource,
 };
@@ -14,21 +14,20 @@ const MAX_LISTED_NODES: usize = 20;
 pub struct OriginReport<'a> {
     pub node: AnyNode<'a>,
     pub sources: &'a Sources,
-    pub redaction: &'a Redaction,
 }
 
 impl OriginReport<'_> {
-    /// One paragraph per explanation, with secrets redacted.
+    /// One paragraph per explanation.
     pub fn render(&self, explanations: &[Explanation<'_>]) -> String {
         let paragraphs: Vec<String> =
             explanations.iter().map(|explanation| self.paragraph(explanation)).collect();
-        self.redaction.redact_message(&paragraphs.join("\n")).into_owned()
+        paragraphs.join("\n")
     }
 
     /// docs/json.md describes the fields.
     pub fn json(&self, explanations: &[Explanation<'_>]) -> String {
         let setting = |Explanation { key, source }: &Explanation<'_>| {
-            let value = value(source).map(|value| self.redaction.redact_message(&value).into_owned());
+            let value = value(source, self.sources);
             let (spans, default) = match *source {
                 SettingSource::Set { setting, default } => {
                     let origins = std::iter::once(&setting.origin).chain(&setting.overridden);
@@ -53,7 +52,9 @@ impl OriginReport<'_> {
 
     fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
         let key = name(key);
-        let value = value(source).map(|value| format!(" = {}", quote_empty(&value))).unwrap_or_default();
+        let value = value(source, self.sources)
+            .map(|value| format!(" = {}", quote_empty(&value)))
+            .unwrap_or_default();
         format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(source).join("\n  "))
     }
 
@@ -121,7 +122,7 @@ impl OriginReport<'_> {
     fn source_line(&self, span: Span) -> String {
         let source = self.sources.get(span.source);
         let line = source.line_range(source.line_column(span.start).line);
-        self.redaction.redact_span(self.sources, Sources::span(span.source, line)).trim().to_owned()
+        self.sources.quote(Sources::span(span.source, line)).trim().to_owned()
     }
 }
 
@@ -133,8 +134,13 @@ fn name(key: &ExplainedKey<'_>) -> String {
     }
 }
 
-fn value(source: &SettingSource<'_>) -> Option<String> {
+fn value(source: &SettingSource<'_>, sources: &Sources) -> Option<String> {
+    let is_secret = |span| sources.mapped(span).is_secret();
     match source {
+        // Such as the password of a module, which a spec can only pass on as it is.
+        SettingSource::Set { setting, .. } if setting.value_span.is_some_and(is_secret) => {
+            Some(MASK.to_owned())
+        }
         SettingSource::Set { setting, .. } => Some(setting.value.to_string()),
         SettingSource::Unset { default } => default.map(str::to_owned),
         SettingSource::Monitor { primary, quorum } => {
@@ -210,7 +216,7 @@ mod tests {
         let (model, sources) = (compiled.model.as_ref().unwrap(), &compiled.sources);
         let node = AnyNode::find(model, node).unwrap();
         let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
-        let report = OriginReport { node, sources, redaction: &Redaction::new(sources, &[]) };
+        let report = OriginReport { node, sources };
         explainer
             .setting(name)
             .map_or_else(|error| setting_error(name, &error), |found| report.render(&found))

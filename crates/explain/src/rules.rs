@@ -9,8 +9,7 @@ use cachewright_scan::example;
 /// The terminal output of `check` for an example; empty if it has no diagnostics.
 pub fn example_output(example: &Example) -> String {
     let compiled = example::check_page_example(example);
-    let secrets = compiled.secret_spans();
-    let options = PrintOptions { color: false, redact: &secrets };
+    let options = PrintOptions::default();
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
     // Drop the summary: it tells the reader to run `cachewright explain`, and this output is shown on that very page.
     let end = text.rfind("\n\n").unwrap_or(text.len());

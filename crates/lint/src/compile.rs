@@ -1,18 +1,15 @@
 //! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use cachewright_diagnostic::{
-    Diagnostic, Diagnostics, Sources, Span, Spanned, Syntax, builtin, merge_duplicates,
-};
-use cachewright_model::spec::{Date, FileReader, Layers, Spec, secrets};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, builtin, merge_duplicates};
+use cachewright_model::spec::{Date, FileReader, Layers, Spec};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::render_all;
 use cachewright_render::{RenderError, RenderOptions, check_templates};
 use cachewright_servers::catalog::Release;
 
-use crate::{Gap, apply_lints, passwords, silence};
+use crate::{Gap, apply_lints, silence};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
@@ -29,8 +26,6 @@ pub struct Compiled {
     pub silenced: Diagnostics,
     /// The existing servers that were checked. Empty for a spec.
     pub servers: Vec<CheckedServer>,
-    /// The spans of passwords in the configuration of an existing server.
-    pub password_spans: Vec<Span>,
 }
 
 /// A row of the table that `check` ends with.
@@ -87,45 +82,6 @@ impl Compiled {
         diagnostics.extend(errors.iter().map(|error| error.to_diagnostic(&checked)));
         self.diagnostics = merge_duplicates(diagnostics);
     }
-
-    /// The spans that reports must redact.
-    pub fn secret_spans(&self) -> Vec<Span> {
-        self.secret_spans_with(&Diagnostics::default())
-    }
-
-    /// The same as [`Compiled::secret_spans`], with those from additional diagnostics.
-    pub fn secret_spans_with(&self, extra: &Diagnostics) -> Vec<Span> {
-        let mut spans = Vec::new();
-        for diagnostic in self.diagnostics.iter().chain(extra.iter()) {
-            if diagnostic.rule == builtin::LITERAL_SECRET {
-                spans.extend(diagnostic.span());
-            }
-        }
-        for span in &self.password_spans {
-            spans.extend(passwords::as_written(&self.sources.mapped(*span), &self.sources));
-        }
-        spans.extend(&self.sources.secret_spans);
-
-        let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
-        let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
-        let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
-        let marked = self.diagnostics.iter().chain(extra.iter()).flat_map(Diagnostic::spans);
-        let quoted: BTreeSet<_> = marked.map(|span| self.sources.resolve(span).source).collect();
-        for (id, source) in self.sources.with_ids() {
-            let is_template = templates.iter().any(|file| file.source == id);
-            if source.syntax != Syntax::Spec {
-                if source.is_mapped() || quoted.contains(&id) {
-                    spans.extend(passwords::in_source(id, &self.sources));
-                }
-            } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
-                // There is no structure that shows where the secrets are, so the whole file is masked.
-                spans.push(Sources::span(id, 0..source.text.len()));
-            } else if !is_template {
-                spans.extend(secrets::secret_spans_in_layer(id, source));
-            }
-        }
-        spans
-    }
 }
 
 /// The diagnostics for errors in custom templates and artifacts. Each cause appears once.
@@ -165,7 +121,9 @@ pub fn compile_layers(
     drop(layers.root);
     if let Some(model) = &model {
         diagnostics.append(crate::check(model));
-        diagnostics.append(check_templates(model));
+        let template_errors = check_templates(model);
+        mark_unparsed_templates(&template_errors, &mut layers.sources);
+        diagnostics.append(template_errors);
         apply_lints(model, today, &mut diagnostics);
     }
     let mut compiled = Compiled {
@@ -182,6 +140,14 @@ pub fn compile_layers(
         diagnostics: merge_duplicates(compiled.diagnostics),
         silenced: merge_duplicates(compiled.silenced),
         ..compiled
+    }
+}
+
+/// A file that does not parse may be anything, such as a list of credentials.
+fn mark_unparsed_templates(errors: &Diagnostics, sources: &mut Sources) {
+    for span in errors.iter().filter(|error| error.rule == builtin::SYNTAX).filter_map(Diagnostic::span) {
+        let whole_file = Sources::span(span.source, 0..sources.get(span.source).text.len());
+        sources.mark_secrets([whole_file]);
     }
 }
 
@@ -271,8 +237,7 @@ mod tests {
             "[profiles.u.config]\nrequirepass = \"hunter2\"\n",
         ] {
             let compiled = compile_example(&format!("{head}{extra}"), &[]);
-            let secrets = compiled.secret_spans();
-            let options = PrintOptions { color: false, redact: &secrets };
+            let options = PrintOptions::default();
             let text = cachewright_diagnostic::output::human::render(
                 &compiled.diagnostics,
                 &compiled.sources,

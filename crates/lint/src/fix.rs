@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::edits::is_json;
 use cachewright_diagnostic::{
-    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Span, builtin, edits,
+    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, builtin, edits,
 };
 use cachewright_model::spec::{Date, FileReader};
 
@@ -39,12 +39,11 @@ impl FixOutcome {
     }
 }
 
-/// Fixed diagnostics, with the sources and secret spans from before the fix.
+/// Fixed diagnostics, with the sources from before the fix.
 #[derive(Debug)]
 pub struct FixedDiagnostics {
     pub diagnostics: Diagnostics,
     pub sources: Sources,
-    pub secret_spans: Vec<Span>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -205,11 +204,7 @@ impl Fixer<'_> {
             for fixes in applied.chunk_by(|a, b| a.spec_index == b.spec_index) {
                 let compiled = &current.compiled[fixes[0].spec_index];
                 let diagnostics = fixes.iter().map(|fix| fix.diagnostics[0].clone()).collect();
-                fixed.push(FixedDiagnostics {
-                    diagnostics,
-                    sources: compiled.sources.clone(),
-                    secret_spans: compiled.secret_spans(),
-                });
+                fixed.push(FixedDiagnostics { diagnostics, sources: compiled.sources.clone() });
             }
             current = next;
         }
@@ -248,7 +243,6 @@ impl Fixer<'_> {
     fn pending_fixes(&self, current: &FixOutcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
         let mut pending: Vec<PendingFix> = Vec::new();
         for (spec, compiled) in current.compiled.iter().enumerate() {
-            let secrets = compiled.secret_spans();
             for diagnostic in compiled
                 .diagnostics
                 .iter()
@@ -259,7 +253,7 @@ impl Fixer<'_> {
                 else {
                     continue;
                 };
-                let patches = fix.edits.iter().map(|edit| self.safe_patch_for(edit, compiled, &secrets));
+                let patches = fix.edits.iter().map(|edit| self.safe_patch_for(edit, compiled));
                 let Some(patches) = patches.collect::<Option<Vec<_>>>() else { continue };
                 // Another stack that reads the file may need the line.
                 let is_shared = |patch: &Patch| {
@@ -295,10 +289,10 @@ impl Fixer<'_> {
         Some(Patch { file, range: change.range, text: change.text })
     }
 
-    fn safe_patch_for(&self, edit: &Edit, compiled: &Compiled, secrets: &[Span]) -> Option<Patch> {
+    fn safe_patch_for(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
         let (id, patch) = (edit.span().source, self.patch_for(edit, compiled)?);
         let is_editable = !is_json(compiled.sources.get(id)) && !is_template(compiled, id);
-        let mut secrets = secrets.iter().filter(|secret| secret.source == id).map(|secret| secret.range());
+        let mut secrets = compiled.sources.get(id).secrets().iter();
         let touches_secret =
             secrets.any(|secret| patch.range.start < secret.end && secret.start < patch.range.end);
         // A spec outside this run may need what would be removed from a shared layer.

@@ -79,8 +79,6 @@ mod gaps;
 mod lints;
 mod memcached;
 mod nodes;
-mod passwords;
-
 mod rules;
 mod runtime;
 pub mod silence;

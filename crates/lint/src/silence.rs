@@ -68,7 +68,8 @@ pub fn report_unknown_rules(compiled: &mut Compiled) {
         compiled.diagnostics.push(Diagnostic::new(builtin::INVALID_LINT, name.span(), title).help(help));
         // The code before the comment may have another program's password.
         if !compiled.sources.line(name.span()).trim_start().starts_with('#') {
-            compiled.sources.secret_spans.push(compiled.sources.line_span(name.span()));
+            let line = compiled.sources.line_span(name.span());
+            compiled.sources.mark_secrets([line]);
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use time::OffsetDateTime;
@@ -39,7 +39,7 @@ impl fmt::Debug for TlsSettings {
     }
 }
 
-/// Why [`TlsSettings`] cannot be used. The strings are messages from rustls, whose errors are not `Eq`.
+/// Why [`TlsSettings`] cannot be used. Owned strings are messages from rustls, whose errors are not `Eq`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TlsConfigError {
     #[error(
@@ -56,9 +56,9 @@ pub enum TlsConfigError {
     #[error("{description}: the file has no certificate in PEM format")]
     NoCertificate { description: &'static str },
     #[error("{description}: could not read the file: {message}")]
-    InvalidPem { description: &'static str, message: String },
+    InvalidPem { description: &'static str, message: &'static str },
     #[error("could not read the client's key: {0}")]
-    InvalidKey(String),
+    InvalidKey(&'static str),
     #[error("certificate and key of the client do not match: {0}")]
     KeyMismatch(String),
     #[error("{0}")]
@@ -104,7 +104,7 @@ impl TlsClient {
             (Some(certificate), Some(key)) => {
                 let chain = certificates(certificate, "the client's certificate")?;
                 let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|error| TlsConfigError::InvalidKey(error.to_string()))?;
+                    .map_err(|error| TlsConfigError::InvalidKey(describe(&error)))?;
                 builder
                     .with_client_auth_cert(chain, key)
                     .map_err(|error| TlsConfigError::KeyMismatch(error.to_string()))?
@@ -161,7 +161,20 @@ fn certificates(
     match read {
         Ok(list) if list.is_empty() => Err(TlsConfigError::NoCertificate { description }),
         Ok(list) => Ok(list),
-        Err(error) => Err(TlsConfigError::InvalidPem { description, message: error.to_string() }),
+        Err(error) => Err(TlsConfigError::InvalidPem { description, message: describe(&error) }),
+    }
+}
+
+/// The library's own messages quote the malformed line, which may hold a whole private key.
+fn describe(error: &pem::Error) -> &'static str {
+    match error {
+        pem::Error::MissingSectionEnd { .. } => "a PEM section has no `-----END` line",
+        pem::Error::IllegalSectionStart { .. } => {
+            "a `-----BEGIN` line is malformed: are its line breaks missing?"
+        }
+        pem::Error::Base64Decode(_) => "a PEM section is not valid Base64",
+        pem::Error::NoItemsFound => "it has no PEM section of the right kind",
+        _ => "it is not in PEM format",
     }
 }
 
@@ -274,4 +287,18 @@ pub const EXPIRY_WARNING_DAYS: i64 = 14;
 pub fn valid_until(der: &[u8]) -> Option<OffsetDateTime> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     OffsetDateTime::from_unix_timestamp(certificate.validity().not_after.timestamp()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A key loses its line breaks on the way through a variable, and is then one malformed line.
+    #[test]
+    fn an_error_does_not_quote_a_malformed_line() {
+        for pem in ["-----BEGIN PRIVATE KEY----- hunter2 x\n", "-----BEGIN hunter2-----\nAAAA\n"] {
+            let message = certificates(pem.as_bytes(), "the file").unwrap_err().to_string();
+            assert!(!message.contains("hunter") && !message.contains("104, 117"), "{message}");
+        }
+    }
 }

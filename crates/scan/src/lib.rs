@@ -47,7 +47,8 @@
 //!    Terraform and API responses directly into the tables of a spec.
 //! 3. [`existing`] lowers each server as a spec in memory, with tables from `to_spec`. It runs the rules on each server
 //!    alone, and then on those that work together.
-//! 4. `locate` moves findings and fixes to the user's files, and removes confidential values.
+//!    They see stand-ins in place of secrets, which `conceal` has marked along the way.
+//! 4. `locate` moves findings and fixes to the user's files.
 //!
 //! [`check`] runs these steps for a repository. [`import`] converts a stack with `to_spec`, compiles the result, and
 //! compares it with the stack. The commands `diff` and `upgrade` compare two imports.
@@ -73,6 +74,7 @@
 //! | the API of a managed service | a reader in `managed/` |
 
 pub mod check;
+mod conceal;
 mod discover;
 pub mod example;
 pub mod existing;

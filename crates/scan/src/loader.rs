@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
 pub(crate) use cachewright_model::spec::normalize;
 use cachewright_model::spec::{FileReader, MemoryFiles};
-use cachewright_servers::text::code_lines;
 
+use super::conceal::{passwords, release_public_text};
 use super::process::ClientChanges;
 use super::{ExistingServer, InputFormat, ManagedCache, readers};
 
@@ -85,6 +85,8 @@ pub(crate) struct Loader<'a> {
     pub(super) script_work: usize,
     /// Collected until all servers of a group are read.
     pub(super) client_changes: ClientChanges,
+    /// Whether an env file, a password file or a Secret was read.
+    pub(super) has_confidential_input: bool,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -97,6 +99,7 @@ impl<'a> Loader<'a> {
             caches: Vec::new(),
             script_work: 0,
             client_changes: ClientChanges::default(),
+            has_confidential_input: false,
             loaded: BTreeMap::new(),
         }
     }
@@ -115,11 +118,12 @@ impl<'a> Loader<'a> {
         servers
     }
 
-    /// Registers a file that the caller has read.
+    /// Registers a file that the caller has read, and marks its passwords.
     pub(crate) fn add(&mut self, path: &Path, text: &str) -> InputFile {
         let path = normalize(path);
         let text = self.loaded.entry(path.clone()).or_insert_with(|| {
             let id = self.sources.add_with_syntax(path.to_string_lossy(), text, Syntax::RedisConf);
+            passwords::mark_in_file(id, &mut self.sources);
             self.sources.mapped_source(id)
         });
         InputFile { text: text.clone(), path }
@@ -136,9 +140,7 @@ impl<'a> Loader<'a> {
         let path = normalize(path);
         if kind == FileKind::Confidential {
             let text = MappedText::new(self.files.read_as(&path, kind)?, reference, Provenance::Confidential);
-            let names =
-                code_lines(&text).filter_map(|line| line.split_once(['=', ':'])?.0.split_whitespace().last());
-            self.sources.confidential_variables.extend(names.map(str::to_owned));
+            self.has_confidential_input = true;
             return Ok(InputFile { path, text });
         }
         match self.loaded.get(&path) {
@@ -151,7 +153,8 @@ impl<'a> Loader<'a> {
         !self.caches.is_empty()
     }
 
-    pub(crate) fn finish(self, servers: Vec<ExistingServer>) -> Stack {
+    pub(crate) fn finish(mut self, mut servers: Vec<ExistingServer>) -> Stack {
+        release_public_text(&mut servers, &mut self.sources, self.has_confidential_input);
         Stack { sources: self.sources, servers, caches: self.caches, diagnostics: self.diagnostics }
     }
 }

@@ -1,10 +1,11 @@
 //! Finds the settings whose values are only known at run time.
 
-use cachewright_diagnostic::{MASK, MappedText, Provenance, SourceId, Sources, Span};
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
 use cachewright_model::{Unknown, UnknownScope};
-use cachewright_servers::catalog::{memcached, secret_setting_names};
+use cachewright_servers::catalog::memcached;
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 
+use super::conceal::passwords::is_password;
 use super::{ConfigKind, ExistingServer};
 
 /// Bounds the work and the report for a file that is full of variables.
@@ -50,18 +51,18 @@ impl ExistingServer {
     fn unknown_value(&self, sources: &Sources, source: SourceId, line: &ConfDirective) -> Option<Unknown> {
         let find = |word: &Arg| placeholder(sources, Sources::span(source, word.span.range()));
         let name = line.setting_name();
-        let mut args = line.args.iter().enumerate().filter(|(index, arg)| !is_password(&name, *index, arg));
+        // A placeholder is a valid password, but not a valid hash.
+        let is_valid_password = |index, arg: &Arg| {
+            is_password(&name, index, arg) && (name != "user" || arg.value.starts_with(b">"))
+        };
+        let mut args = line.args.iter().enumerate().filter(|(index, arg)| !is_valid_password(*index, arg));
         let variable = find(&line.name).or_else(|| args.find_map(|(_, arg)| find(arg)))?;
         let setting = match self.kind {
             ConfigKind::Memcached => memcached_option(&line.name.to_string_lossy()).map(str::to_owned),
             _ if name == "include" || name.contains("${") => None,
             _ => Some(name),
         };
-        let shown = if sources.tainted_words.appear_in(&variable) {
-            MASK
-        } else {
-            variable.trim_matches(['$', '{', '}', '"'])
-        };
+        let shown = variable.trim_matches(['$', '{', '}', '"']);
         let reason = format!("the value of `{shown}` is only known at run time");
         Some(Unknown::new(
             setting.map_or(UnknownScope::AnySetting, UnknownScope::Setting),
@@ -84,15 +85,6 @@ impl ExistingServer {
 
 fn placeholder(sources: &Sources, span: Span) -> Option<MappedText> {
     sources.mapped(span).parts().find(|part| part.has(Provenance::Unknown))
-}
-
-pub(crate) fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
-    match setting {
-        "user" => arg.value.starts_with(b">"),
-        "sentinel auth-pass" => index == 2,
-        "sentinel sentinel-pass" => index == 1,
-        _ => index == 0 && secret_setting_names().any(|name| name == setting),
-    }
 }
 
 /// The option in `-m`, `-m64` or `--memory-limit=64`.

@@ -7,7 +7,6 @@ use cachewright_deploy::drift::baseline::Baseline;
 use cachewright_deploy::drift::report::DriftReport;
 use cachewright_diagnostic::output::{PrintOptions, human};
 use cachewright_diagnostic::pluralize;
-use cachewright_model::spec::secrets;
 use cachewright_scan::files::{read_cli_file, write_atomic};
 
 use super::super::exit::Exit;
@@ -54,11 +53,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     match Baseline::read(&name, &text) {
         Ok(baseline) => Ok(Some((name, baseline))),
         Err((sources, diagnostics)) => {
-            let redact: Vec<_> = sources
-                .with_ids()
-                .flat_map(|(id, source)| secrets::secret_spans_in_layer(id, source))
-                .collect();
-            let options = PrintOptions { color: output.stderr_uses_color(), redact: &redact };
+            let options = PrintOptions { color: output.stderr_uses_color() };
             output.eprint(human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }

@@ -1,9 +1,9 @@
-//! No format prints a password, or a value from an env file or a Secret.
+//! No format prints a password, or text from an env file or a Secret.
 
 use super::{COMPOSE, Repository};
 use crate::support::cli::MOST_VERBOSE;
 
-/// Too short for the search by value that protects messages.
+/// Short, because a secret is hidden whatever its length.
 const CANARY: &str = "zq7x";
 
 #[track_caller]
@@ -50,7 +50,7 @@ fn a_line_between_two_marks_is_not_shown() {
 }
 
 #[test]
-fn values_from_env_files_are_not_printed_in_any_form() {
+fn text_from_env_files_is_not_printed_in_any_form() {
     for (keys, value, rule, secrets) in [
         ("command: --maxmemory-policy $A", "ZQ7X", "invalid-value", &[CANARY][..]),
         ("command: --maxmemory-policy $A", "a`zqx`b", "invalid-value", &["zqx"]),
@@ -58,16 +58,9 @@ fn values_from_env_files_are_not_printed_in_any_form() {
         ("command: redis-server $A", "--zq7x 1", "unknown-directive", &[CANARY]),
         ("command: redis-server $A", "/zq7x.conf", "compose.yaml", &[CANARY]),
         ("command: --user a $A", CANARY, "invalid-acl", &[CANARY]),
-        (
-            "command: --maxmemory $A\n    mem_limit: 1g",
-            "795648mb",
-            "memory-overcommitted",
-            &["795648", "777"],
-        ),
-        ("command: --port $A\n    ports: ['6379:6379']", "77", "wrong-target-port", &[" 77"]),
+        ("command: --dbfilename /$A", "79564877", "invalid-value", &["79564877"]),
+        ("command: --requirepas $A", "7956", "unknown-directive", &["7956"]),
         ("command: --dir $A --appendonly yes\n    volumes: ['a:/data']", "/zqx", "ephemeral-data", &["zqx"]),
-        ("mem_limit: ${A:-1g}", "777m", "unlimited-memory", &["777"]),
-        ("ports: ['$A:6379']", "17777", "open-server", &["17777"]),
     ] {
         let (compose, env) = (format!("{COMPOSE}    {keys}\n"), format!("A={value}\n"));
         assert_hidden(&[("compose.yaml", &compose), (".env", &env)], rule, secrets);
@@ -101,9 +94,10 @@ fn a_value_stays_hidden_as_part_of_a_path_or_a_name() {
 #[test]
 fn a_finding_about_a_hidden_value_keeps_its_advice() {
     for (command, value, expected) in [
-        ("--maxmemory $A\n    mem_limit: 1g", "2gb", "killed at 1gb"),
-        ("--maxmemory-policy $A", "allkeys-lur", "correct its spelling"),
-        ("--dir $A --appendonly yes", "/srv", "then mount that at •••"),
+        ("--maxmemory $A\n    mem_limit: 1g", "2gb", "may store 2gb"),
+        ("--tcp-backlog 511\n    mem_limit: $A", "777m", "777mb"),
+        ("--maxmemory-policy $A", "allkeys-lur", "it must be one of"),
+        ("--dir $A --appendonly yes", "/srv/zqx", "then mount that at /srv/HIDDEN1"),
         ("--user $A on nopass +@all ~*", "app", "help: remove `nopass` and add `>PASSWORD`"),
         ("--requirepas $A", "hunter2", "did you mean `requirepass`?"),
         ("--save $A", "often", "seconds (1 or more)"),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::output::{PrintOptions, human, json};
-use cachewright_diagnostic::{Diagnostics, Rule, Sources, builtin};
+use cachewright_diagnostic::{Rule, builtin};
 use cachewright_lint::Compiled;
 use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
@@ -77,16 +77,13 @@ fn representative_references(canary_spec: &CanarySpec) -> Vec<SecretRefRanges> {
     all
 }
 
-type Render = fn(&Diagnostics, &Sources, &PrintOptions<'_>) -> String;
-
 /// Checks the findings in every format for secrets.
 #[track_caller]
 fn assert_no_leak(compiled: &Compiled, description: &str) {
     assert!(!compiled.diagnostics.is_empty(), "{description}: nothing is found");
-    let secrets = compiled.secret_spans();
-    for (render, color) in [(human::render as Render, false), (human::render, true), (json::render, false)] {
-        let options = PrintOptions { color, redact: &secrets };
-        let text = render(&compiled.diagnostics, &compiled.sources, &options);
+    let for_people = |color| human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions { color });
+    for text in [for_people(false), for_people(true), json::render(&compiled.diagnostics, &compiled.sources)]
+    {
         if let Some(leak) = find_leak(text.as_bytes(), &[CANARY]) {
             panic!("{description}: shows {leak}:\n{text}");
         }
@@ -460,9 +457,7 @@ fn redacted_in_templates() {
 fn secrets_that_cannot_be_detected() {
     let canary_spec = CanarySpec::for_newest_versions().next().unwrap();
     let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
-    let secrets = compiled.secret_spans();
-    let options = PrintOptions { color: false, redact: &secrets };
-    let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
+    let text = human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default());
     assert!(
         CANARY.is_in(text.as_bytes()),
         "now redacted: remove this limitation from docs/secrets.md:\n{text}"

@@ -53,8 +53,6 @@ pub struct Diff<'m> {
 pub struct UpgradeDiagnostics {
     pub diagnostics: Diagnostics,
     pub sources: Sources,
-    /// What reports must redact.
-    pub secrets: Vec<Span>,
     /// Whether `upgrade --write` fixes them.
     pub is_auto_fixable: bool,
 }

@@ -108,7 +108,7 @@ impl RuntimePart {
         spans.sort_by_key(|span| (span.source, span.start, std::cmp::Reverse(span.end)));
         spans.dedup_by(|inner, outer| inner.source == outer.source && inner.end <= outer.end);
         let one_line = |span| {
-            sources.slice(span).trim_matches(['"', '\'']).split_whitespace().collect::<Vec<_>>().join(" ")
+            sources.quote(span).trim_matches(['"', '\'']).split_whitespace().collect::<Vec<_>>().join(" ")
         };
         let texts: Vec<String> = spans.into_iter().map(one_line).collect();
         if texts.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(texts.join(", ")) }

@@ -12,8 +12,7 @@ use super::{LevelCounts, PrintOptions, messages};
 use crate::edits::TextEdit;
 use crate::escape::{escape_controls, escape_controls_inline};
 use crate::{
-    Diagnostic, Diagnostics, Edit, Level, Location, Redaction, SourceId, Sources, Span, clamp_span, edits,
-    pluralize,
+    Diagnostic, Diagnostics, Edit, Level, Location, SourceId, Sources, Span, clamp_span, edits, pluralize,
 };
 
 /// Wider than any line of an [`Excerpt`]. Excerpts cut lines themselves: the renderer knows nothing about secrets, and
@@ -38,16 +37,12 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
 }
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
-pub(crate) fn texts_without_excerpts(
-    diagnostics: &Diagnostics,
-    sources: &Sources,
-    options: &PrintOptions,
-) -> Vec<String> {
-    let printer = DiagnosticPrinter::new(sources, options);
+pub(crate) fn texts_without_excerpts(diagnostics: &Diagnostics, sources: &Sources) -> Vec<String> {
+    let printer = DiagnosticPrinter::new(sources, &PrintOptions::default());
     let text = |diagnostic: &Diagnostic| {
         let help = printer.help(diagnostic).into_iter().map(|help| format!("help: {help}"));
-        let notes = diagnostic.notes.iter().map(|note| format!("note: {}", printer.sanitize(note)));
-        let lines = std::iter::once(printer.sanitize_line(&diagnostic.title)).chain(help).chain(notes);
+        let notes = diagnostic.notes.iter().map(|note| format!("note: {}", sanitize(note)));
+        let lines = std::iter::once(sanitize_line(&diagnostic.title)).chain(help).chain(notes);
         lines.collect::<Vec<_>>().join("\n")
     };
     diagnostics.iter().map(text).collect()
@@ -76,15 +71,13 @@ pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
 }
 
 /// A line for each diagnostic that was fixed.
-pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
-    let redaction = Redaction::new(sources, options.redact);
+pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources) -> String {
     let line = |diagnostic: &Diagnostic| {
         let location = diagnostic.span().map_or_else(String::new, |span| {
             let location = sources.locate(span);
             format!("{}:{}: ", escape_controls_inline(location.file), location.start.line)
         });
-        let title = redaction.redact_message(&diagnostic.title);
-        format!("fixed {location}{} ({})\n", escape_controls_inline(&title), diagnostic.rule.name)
+        format!("fixed {location}{} ({})\n", escape_controls_inline(&diagnostic.title), diagnostic.rule.name)
     };
     diagnostics.iter().map(line).collect()
 }
@@ -131,15 +124,13 @@ struct LabeledSpan<'a> {
 
 pub(crate) struct DiagnosticPrinter<'a> {
     sources: &'a Sources,
-    redaction: Redaction,
     renderer: Renderer,
 }
 
 impl<'a> DiagnosticPrinter<'a> {
     pub(crate) fn new(sources: &'a Sources, options: &PrintOptions) -> Self {
         let renderer = if options.color { Renderer::styled() } else { Renderer::plain() };
-        let redaction = Redaction::new(sources, options.redact);
-        DiagnosticPrinter { sources, redaction, renderer: renderer.term_width(RENDERER_WIDTH) }
+        DiagnosticPrinter { sources, renderer: renderer.term_width(RENDERER_WIDTH) }
     }
 
     /// What to do about a diagnostic. Each entry is an alternative.
@@ -151,7 +142,7 @@ impl<'a> DiagnosticPrinter<'a> {
         diagnostic
             .help
             .iter()
-            .map(|help| self.sanitize(&super::help::render_for(help, diagnostic, self.sources)))
+            .map(|help| sanitize(&super::help::render_for(help, diagnostic, self.sources)))
             .chain(fix)
             .collect()
     }
@@ -162,23 +153,22 @@ impl<'a> DiagnosticPrinter<'a> {
             Level::Warning => Severity::WARNING,
             Level::Info | Level::Hint => Severity::INFO.with_name(diagnostic.level.name()),
         };
-        let title = self.sanitize_line(&diagnostic.title);
+        let title = sanitize_line(&diagnostic.title);
         let mut group = Group::with_title(severity.primary_title(title).id(diagnostic.rule.name));
         let mut headers = HeaderLocations::default();
         match &diagnostic.location {
             Location::Span(_) => {}
             Location::Output { path, line } => {
-                group =
-                    group.element(Origin::path(headers.add(format!("{}:{line}", self.sanitize_line(path)))));
+                group = group.element(Origin::path(headers.add(format!("{}:{line}", sanitize_line(path)))));
             }
             Location::Named(name) | Location::Server { address: name, .. } => {
-                group = group.element(Origin::path(headers.add(self.sanitize_line(name))));
+                group = group.element(Origin::path(headers.add(sanitize_line(name))));
             }
         }
         for (id, marks) in by_source(diagnostic) {
-            group = if self.redaction.hides_file(self.sources, id) {
+            group = if self.sources.get(id).is_all_secret() {
                 let location = self.sources.locate(marks[0].span).to_string();
-                group.element(Origin::path(headers.add(self.sanitize_line(&location))))
+                group.element(Origin::path(headers.add(sanitize_line(&location))))
             } else {
                 group.element(self.snippet(id, &marks, &mut headers))
             };
@@ -187,7 +177,7 @@ impl<'a> DiagnosticPrinter<'a> {
             group = group.element(Severity::HELP.message(help));
         }
         for note in &diagnostic.notes {
-            group = group.element(Severity::NOTE.message(self.sanitize(note)));
+            group = group.element(Severity::NOTE.message(sanitize(note)));
         }
         headers.fill_in(self.renderer.render(&[group]))
     }
@@ -200,14 +190,15 @@ impl<'a> DiagnosticPrinter<'a> {
     ) -> Snippet<'m, annotate_snippets::Annotation<'m>> {
         let source = self.sources.get(id);
         let ranges: Vec<Range<usize>> = marks.iter().map(|mark| clamp_span(source, mark.span)).collect();
-        let excerpt = Excerpt::new(source, &ranges, self.redaction.ranges(id));
+        let excerpt = Excerpt::new(source, &ranges, source.secrets());
         let location = marks.first().map_or_else(
             || source.name.clone(),
             |mark| self.sources.locate(clamped(mark.span, &clamp_span(source, mark.span))).to_string(),
         );
-        let annotations = marks.iter().zip(excerpt.marks).map(|(mark, range)| {
-            mark.kind.span(range).label(mark.label.map(|label| self.sanitize_line(label)))
-        });
+        let annotations = marks
+            .iter()
+            .zip(excerpt.marks)
+            .map(|(mark, range)| mark.kind.span(range).label(mark.label.map(|label| sanitize_line(label))));
         Snippet::source(excerpt.text)
             .line_start(excerpt.first_line)
             .path(headers.add(escape_controls_inline(&location).into_owned()))
@@ -219,8 +210,8 @@ impl<'a> DiagnosticPrinter<'a> {
         let source = self.sources.get(change.source);
         let span = Sources::span(change.source, change.range.clone());
         let range = clamp_span(source, span);
-        let new = self.sanitize(change.text.trim_end_matches('\n'));
-        let old = self.redaction.redact_span(self.sources, span);
+        let new = sanitize(change.text.trim_end_matches('\n'));
+        let old = self.sources.quote(span);
         let old = old.trim_end_matches(['\n', '\r']);
         let is_primary_span = diagnostic.span() == Some(span);
         let location = self.sources.locate(clamped(span, &range)).to_string();
@@ -243,14 +234,14 @@ impl<'a> DiagnosticPrinter<'a> {
             (false, false) => format!("replace{old}{location} with{}", quoted(&new)),
         }
     }
+}
 
-    fn sanitize(&self, text: &str) -> String {
-        escape_controls(&self.redaction.redact_message(text)).into_owned()
-    }
+fn sanitize(text: &str) -> String {
+    escape_controls(text).into_owned()
+}
 
-    pub(crate) fn sanitize_line(&self, text: &str) -> String {
-        escape_controls_inline(&self.redaction.redact_message(text)).into_owned()
-    }
+fn sanitize_line(text: &str) -> String {
+    escape_controls_inline(text).into_owned()
 }
 
 /// Whether the help describes an edit already: it names the new text ("did you mean `x`?", "write `key = x`"). If the
@@ -309,7 +300,7 @@ fn by_source(diagnostic: &Diagnostic) -> Vec<(SourceId, Vec<LabeledSpan<'_>>)> {
     groups
 }
 
-/// The `file:line:column` of each snippet. The renderer would count columns in the redacted and truncated excerpt, so
+/// The `file:line:column` of each snippet. The renderer would count columns in the masked and truncated excerpt, so
 /// it gets placeholders that are replaced afterwards.
 #[derive(Default)]
 struct HeaderLocations {

@@ -3,11 +3,9 @@
 
 use serde::Serialize;
 
-use super::{LevelCounts, PrintOptions};
+use super::LevelCounts;
 use crate::edits::TextEdit;
-use crate::{
-    Applicability, Diagnostic, Diagnostics, Fix, Location, Redaction, Sources, Span, clamp_span, edits,
-};
+use crate::{Applicability, Diagnostic, Diagnostics, Fix, Location, Sources, Span, clamp_span, edits};
 
 pub(crate) const FORMAT: &str = "cachewright.findings";
 pub(crate) const VERSION: u32 = 1;
@@ -17,13 +15,11 @@ pub(crate) const VERSION: u32 = 1;
 pub struct CheckReport<'a> {
     pub diagnostics: &'a Diagnostics,
     pub sources: &'a Sources,
-    /// As [`PrintOptions::redact`].
-    pub redact: &'a [Span],
 }
 
-/// Writes the document for one spec. Ignores [`PrintOptions::color`].
-pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
-    render_all(&[CheckReport { diagnostics, sources, redact: options.redact }], &[], &[(); 0], 0)
+/// Writes the document for one spec.
+pub fn render(diagnostics: &Diagnostics, sources: &Sources) -> String {
+    render_all(&[CheckReport { diagnostics, sources }], &[], &[(); 0], 0)
 }
 
 /// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A diagnostic in a layer
@@ -61,8 +57,7 @@ fn all_diagnostics(reports: &[CheckReport<'_>]) -> Vec<DiagnosticJson> {
 }
 
 pub(crate) fn diagnostics(report: &CheckReport<'_>) -> Vec<DiagnosticJson> {
-    let resolver =
-        SpanResolver { sources: report.sources, redaction: Redaction::new(report.sources, report.redact) };
+    let resolver = SpanResolver { sources: report.sources };
     report.diagnostics.iter().map(|diagnostic| resolver.diagnostic(diagnostic)).collect()
 }
 
@@ -138,7 +133,6 @@ pub struct RangeJson {
 
 struct SpanResolver<'a> {
     sources: &'a Sources,
-    redaction: Redaction,
 }
 
 impl SpanResolver<'_> {
@@ -146,14 +140,14 @@ impl SpanResolver<'_> {
         let mut json = DiagnosticJson {
             rule: diagnostic.rule.name,
             level: diagnostic.level.name(),
-            message: self.text(&diagnostic.title),
+            message: diagnostic.title.clone(),
             place: LocationKind::Named,
             file: String::new(),
             line: None,
             column: None,
             end_line: None,
             end_column: None,
-            label: diagnostic.label.as_deref().map(|label| self.text(label)),
+            label: diagnostic.label.clone(),
             related: diagnostic
                 .related
                 .iter()
@@ -162,9 +156,9 @@ impl SpanResolver<'_> {
             help: diagnostic
                 .help
                 .iter()
-                .map(|help| self.text(&super::help::render_for(help, diagnostic, self.sources)))
+                .map(|help| super::help::render_for(help, diagnostic, self.sources))
                 .collect(),
-            notes: diagnostic.notes.iter().map(|note| self.text(note)).collect(),
+            notes: diagnostic.notes.clone(),
             fix: None,
             certainty: None,
             edits: Vec::new(),
@@ -185,16 +179,16 @@ impl SpanResolver<'_> {
             }
             Location::Output { path, line } => {
                 json.place = LocationKind::Output;
-                json.file = self.text(path);
+                json.file.clone_from(path);
                 json.line = Some(*line);
             }
-            Location::Named(name) | Location::Server { address: name, .. } => json.file = self.text(name),
+            Location::Named(name) | Location::Server { address: name, .. } => json.file.clone_from(name),
         }
         json
     }
 
     fn related(&self, span: Span, label: &str) -> RelatedJson {
-        RelatedJson { range: self.range(span), label: self.text(label) }
+        RelatedJson { range: self.range(span), label: label.to_owned() }
     }
 
     /// Adds a fix, unless one of its edits cannot be located in the text.
@@ -214,7 +208,7 @@ impl SpanResolver<'_> {
 
     fn edit(&self, change: &TextEdit) -> EditJson {
         let span = Sources::span(change.source, change.range.clone());
-        EditJson { range: self.range(span), replacement: self.text(&change.text) }
+        EditJson { range: self.range(span), replacement: change.text.clone() }
     }
 
     fn range(&self, span: Span) -> RangeJson {
@@ -229,9 +223,5 @@ impl SpanResolver<'_> {
             end_line: end.line,
             end_column: end.column,
         }
-    }
-
-    fn text(&self, text: &str) -> String {
-        self.redaction.redact_message(text).into_owned()
     }
 }

@@ -1,9 +1,9 @@
-//! Diagnostics with their spans resolved and their secrets redacted, for formats that show no source excerpt.
+//! Diagnostics with their spans resolved, for formats that show no source excerpt.
 
 use std::collections::BTreeSet;
 
+use super::human;
 use super::json::{self, CheckReport, DiagnosticJson};
-use super::{PrintOptions, human};
 use crate::{Level, Location, Rule};
 
 const MAX_LISTED_NODES: usize = 5;
@@ -31,8 +31,7 @@ impl Message {
 
 /// One message for each diagnostic, in the same order.
 pub fn resolve(report: &CheckReport<'_>) -> Vec<Message> {
-    let options = PrintOptions { color: false, redact: report.redact };
-    let texts = human::texts_without_excerpts(report.diagnostics, report.sources, &options);
+    let texts = human::texts_without_excerpts(report.diagnostics, report.sources);
     let parts = report.diagnostics.iter().zip(json::diagnostics(report)).zip(texts);
     let messages = parts.map(|((diagnostic, fields), text)| Message {
         rule: diagnostic.rule,

@@ -12,14 +12,12 @@ pub mod repeats;
 pub mod table;
 pub mod terminal;
 
-use crate::{Diagnostics, Level, Span, pluralize};
+use crate::{Diagnostics, Level, pluralize};
 
-#[derive(Debug, Clone, Copy, Default)]
-pub struct PrintOptions<'a> {
-    /// Whether to use colours. JSON never has any.
+#[derive(Debug, Clone, Default)]
+pub struct PrintOptions {
+    /// Whether to use colours.
     pub color: bool,
-    /// Spans of secrets. Reports replace each with a fixed number of dots, and keep the quotes.
-    pub redact: &'a [Span],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

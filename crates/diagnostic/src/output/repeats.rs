@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use super::PrintOptions;
 use super::human::DiagnosticPrinter;
 use super::json::CheckReport;
+use crate::escape::escape_controls_inline;
 use crate::{Diagnostic, Level, builtin};
 
 /// A rule's warnings in further files get one line each, as does the same warning about another server in a file.
@@ -16,7 +17,7 @@ pub fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
     let mut files_in_full: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
     let mut repeats: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for report in reports.iter().filter(|report| !report.diagnostics.is_empty()) {
-        let printer = DiagnosticPrinter::new(report.sources, &PrintOptions { color, redact: report.redact });
+        let printer = DiagnosticPrinter::new(report.sources, &PrintOptions { color });
         let mut in_full: Vec<(&str, &Diagnostic)> = Vec::new();
         for diagnostic in report.diagnostics.iter() {
             if diagnostic.level != Level::Error
@@ -33,7 +34,8 @@ pub fn render_findings(reports: &[CheckReport<'_>], color: bool) -> String {
                 });
                 let is_over_limit = files.len() == MAX_FILES_IN_FULL && !files.contains(location.file);
                 if is_repeat || is_over_limit {
-                    let line = printer.sanitize_line(&format!("{location}: {}", diagnostic.title));
+                    let line =
+                        escape_controls_inline(&format!("{location}: {}", diagnostic.title)).into_owned();
                     repeats.entry(rule).or_default().push(line);
                     continue;
                 }

@@ -181,7 +181,7 @@ impl<'a> RawSetting<'a> {
 
     /// The value, or an item of it, for messages: as written, on one line and without quotes.
     fn source_text_at(&self, span: Span) -> String {
-        let text = self.context.sources.slice(span);
+        let text = self.context.sources.quote(span);
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         lines.join(" ").trim_matches('"').trim_matches('\'').to_owned()
     }

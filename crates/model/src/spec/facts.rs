@@ -29,7 +29,7 @@ pub(crate) fn read_facts(
                 );
             }
             Ok(id) => {
-                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, diagnostics));
+                layers.facts.extend(decode_file::<FactsSpec>(id, &mut layers.sources, diagnostics));
             }
         }
         layers.has_invalid_facts |= diagnostics.len() > diagnostics_before;

@@ -14,6 +14,7 @@ use super::merge::{extract_unset, merge_into};
 use super::parse::parse;
 use super::raw::{RawEntry, RawTable, RawValue};
 use super::scalars::{OneOrMany, literal_secret_error};
+use super::secrets::conceal;
 use super::shape::{DescribeSyntax, Field, Presence};
 use super::templates::TemplateDir;
 use super::{FactsSpec, Spec};
@@ -145,7 +146,9 @@ struct Loader<'a> {
 impl Loader<'_> {
     /// Merges what a layer extends, and then the layer itself.
     fn merge_layer(&mut self, path: &Path, id: SourceId) {
-        let mut table = match parse(id, self.layers.sources.get(id)) {
+        let mut parsed = parse(id, self.layers.sources.get(id));
+        conceal(id, parsed.as_mut().ok(), &mut self.layers.sources, self.diagnostics);
+        let mut table = match parsed {
             Ok(table) => table,
             Err(error) => {
                 self.layers.has_syntax_error = true;

@@ -65,12 +65,18 @@ pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {
 }
 
 /// Decodes a baseline: a single TOML text without layers.
-pub fn read_baseline(id: SourceId, text: &str, diagnostics: &mut Diagnostics) -> Option<BaselineSpec> {
-    decode_file(id, text, diagnostics)
+pub fn read_baseline(
+    id: SourceId,
+    sources: &mut Sources,
+    diagnostics: &mut Diagnostics,
+) -> Option<BaselineSpec> {
+    decode_file(id, sources, diagnostics)
 }
 
-fn decode_file<T: Decode>(id: SourceId, toml: &str, diagnostics: &mut Diagnostics) -> Option<T> {
-    let table = parse::parse_toml(id, toml).map_err(|error| diagnostics.push(*error)).ok()?;
+fn decode_file<T: Decode>(id: SourceId, sources: &mut Sources, diagnostics: &mut Diagnostics) -> Option<T> {
+    let mut parsed = parse::parse_toml(id, &sources.get(id).text);
+    secrets::conceal(id, parsed.as_mut().ok(), sources, diagnostics);
+    let table = parsed.map_err(|error| diagnostics.push(*error)).ok()?;
     let node = RawNode { value: RawValue::Table(table), span: Sources::span(id, 0..0) };
     T::decode(&node, &mut Decoder { diagnostics, has_missing_layer: false })
 }

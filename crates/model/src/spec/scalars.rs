@@ -8,7 +8,7 @@ use cachewright_servers::value::parse_size;
 
 use super::decode::{Decode, Decoder, record, report_invalid, report_wrong_type};
 use super::names::is_env_var;
-use super::raw::{RawNode, RawValue};
+use super::raw::{RawEntry, RawNode, RawValue};
 use super::secret_file::SecretFile;
 use super::shape::{DescribeSyntax, Scalar, ScalarSyntax, Shape};
 
@@ -302,11 +302,12 @@ impl Decode for SecretRef {
                 decoder,
             );
         }
-        if let Some((key, value)) = unknown_reference_entry(node) {
-            decoder.diagnostics.push(if implies_literal_secret(&key.value) {
-                literal_secret_error(Spanned::new("a password", value))
+        if let Some((key, entry)) = unknown_reference_entry(node) {
+            let is_text = matches!(entry.value.value, RawValue::Text(_) | RawValue::Integer(_));
+            decoder.diagnostics.push(if is_text && implies_literal_secret(key) {
+                literal_secret_error(Spanned::new("a password", entry.value.span))
             } else {
-                unknown_reference(&key)
+                unknown_reference(entry.key_span)
             });
             return None;
         }
@@ -380,13 +381,12 @@ impl DescribeSyntax for UserPassword {
     }
 }
 
-/// The key and value span of an entry such as `vault = "…"`, whose key is not `env`, `file` or a typo of them.
-fn unknown_reference_entry(node: &RawNode) -> Option<(Spanned<String>, Span)> {
+/// An entry such as `vault = "…"`, whose key is not `env`, `file` or a typo of them.
+fn unknown_reference_entry(node: &RawNode) -> Option<(&str, &RawEntry)> {
     let RawValue::Table(table) = &node.value else { return None };
     let is_unknown = |key: &str| closest_match(key, ["env", "file"].into_iter()).is_none();
     let (key, entry) = table.entries.iter().find(|(key, _)| is_unknown(key))?;
-    let is_text = matches!(entry.value.value, RawValue::Text(_) | RawValue::Integer(_));
-    is_text.then(|| (Spanned::new(key.clone(), entry.key_span), entry.value.span))
+    Some((key, entry))
 }
 
 /// Whether a key such as `value` shows that the secret itself was written there instead of a reference.
@@ -395,15 +395,14 @@ fn implies_literal_secret(key: &str) -> bool {
     WORDS.iter().any(|word| key.to_ascii_lowercase().contains(word))
 }
 
-fn unknown_reference(key: &Spanned<String>) -> Diagnostic {
-    Diagnostic::new(
-        builtin::UNKNOWN_KEY,
-        key.span,
-        format!("unknown kind of reference `{}`", key.value.escape_debug()),
-    )
-    .help("a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`")
-    .help("your vault's agent or the job that renders can put it there: see `cachewright explain secrets`")
-    .note("if this is the secret itself, change it: specs are checked in and shown in reviews")
+/// It does not name the key, which may be the secret itself.
+fn unknown_reference(key: Span) -> Diagnostic {
+    Diagnostic::new(builtin::UNKNOWN_KEY, key, "unknown kind of reference")
+        .help("a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`")
+        .help(
+            "your vault's agent or the job that renders can put it there: see `cachewright explain secrets`",
+        )
+        .note("if this is the secret itself, change it: specs are checked in and shown in reviews")
 }
 
 /// Whether a variable has a special meaning when start.sh runs: for shells, the programs that they call, systemd, or

@@ -56,7 +56,7 @@ impl DescribeSyntax for SecretFile {
 }
 
 /// Whether a text was meant as a path: `pw.txt`, `~/pw`, `../pw`.
-fn looks_like_a_path(text: &str) -> bool {
+pub(super) fn looks_like_a_path(text: &str) -> bool {
     let has_extension = text.rsplit_once('.').is_some_and(|(name, extension)| {
         !name.is_empty()
             && (1..=4).contains(&extension.len())

@@ -1,10 +1,13 @@
-//! Finds the parts of input files that diagnostics must not quote.
+//! Marks the secrets in specs and server configuration as they are read, so that diagnostics do not quote them.
+//!
+//! No message shows the value of a key that may hold a secret. A password inside another string could get into any
+//! message about that string, so it is an error, and is taken out of the tree before anything is decoded.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::OnceLock;
 
-use cachewright_diagnostic::{Source, SourceId, Sources, Span, closest_match};
+use cachewright_diagnostic::{Diagnostics, MASK, Source, SourceId, Sources, Span, Spanned, closest_match};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Engine, memcached, sentinel};
 use cachewright_servers::text::acl::read_rules;
@@ -13,8 +16,9 @@ use toml_parser::lexer::TokenKind;
 
 use super::Spec;
 use super::names::is_env_var;
-use super::parse::parse;
 use super::raw::{RawNode, RawTable, RawValue};
+use super::scalars::literal_secret_error;
+use super::secret_file::looks_like_a_path;
 use super::shape::{Field, Shape};
 
 /// An unknown key that contains one of these is treated as a misspelled secret key.
@@ -23,24 +27,93 @@ const SECRET_KEY_FRAGMENTS: [&str; 6] = ["pas", "auth", "secret", "pwd", "pw", "
 const SECRET_WORDS: [&str; 7] = ["pass", "pasw", "masterauth", "primaryauth", "secret", "pwd", "setuser"];
 /// Keys that are expected in a reference to a secret. Any other key may be the secret itself.
 const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
+/// Keys whose strings may have a secret directive in them: prose, a server's own report, and ACL rules, which no
+/// message quotes.
+const FREE_TEXT_KEYS: [&str; 7] = ["about", "description", "reason", "subject", "live", "rules", "user"];
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// The spans to redact in a TOML or JSON file. If it does not parse or has only comments, that is the whole file.
-pub fn secret_spans_in_layer(id: SourceId, source: &Source) -> Vec<Span> {
-    let text = &source.text;
-    let Some(root) = parse(id, source).ok().filter(|root| text.is_empty() || !root.entries.is_empty()) else {
-        return vec![Sources::span(id, 0..text.len())];
+/// Marks the secrets in a TOML or JSON file, given its tree if it parses, and takes misplaced passwords out of the tree.
+pub(super) fn conceal(
+    id: SourceId,
+    root: Option<&mut RawTable>,
+    sources: &mut Sources,
+    diagnostics: &mut Diagnostics,
+) {
+    let text = &sources.get(id).text;
+    let Some(root) = root.filter(|root| !root.entries.is_empty()) else {
+        // There is no structure that shows where the secrets are.
+        let whole_file = Sources::span(id, 0..text.len());
+        return sources.mark_secrets([whole_file]);
     };
     let mut finder = SecretFinder { text, ranges: Vec::new() };
-    finder.visit_table("", &root, false);
+    finder.visit_table("", root, false);
     for comment in toml_parser::Source::new(text).lex().filter(|token| token.kind() == TokenKind::Comment) {
         finder.visit_comment(comment.span().start()..comment.span().end());
     }
-    finder.into_spans(id)
+    let secrets = finder.into_spans(id);
+    if secrets.is_empty() {
+        return;
+    }
+    sources.mark_secrets(secrets);
+    let mut misplaced = Vec::new();
+    remove_misplaced_passwords(root, &mut misplaced);
+    diagnostics.extend(misplaced.iter().map(|span| literal_secret_error(Spanned::new("a password", *span))));
+    sources.mark_secrets(misplaced);
 }
 
-/// The spans to redact in a server's configuration file, in addition to the passwords that `cachewright-scan` reads
-/// from its directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
+/// Cuts each key and string off at a password in it, and adds its span to `misplaced`.
+fn remove_misplaced_passwords(table: &mut RawTable, misplaced: &mut Vec<Span>) {
+    for (mut key, mut entry) in std::mem::take(&mut table.entries) {
+        // A deployment or a user can have any name.
+        let is_table = matches!(entry.value.value, RawValue::Table(_));
+        if is_table || !FREE_TEXT_KEYS.contains(&key.as_str()) && !is_secret_key(&key) {
+            remove_from_value(&mut entry.value, misplaced);
+        }
+        if cut_at_password(&mut key) {
+            misplaced.push(entry.key_span);
+        }
+        table.entries.insert(key, entry);
+    }
+}
+
+fn remove_from_value(node: &mut RawNode, misplaced: &mut Vec<Span>) {
+    match &mut node.value {
+        RawValue::Table(table) => remove_misplaced_passwords(table, misplaced),
+        RawValue::List(items) => {
+            for item in items {
+                remove_from_value(item, misplaced);
+            }
+        }
+        RawValue::Text(text) => {
+            if cut_at_password(text) {
+                misplaced.push(node.span);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Returns whether the text had a password: after a secret directive, or among ACL rules.
+fn cut_at_password(text: &mut String) -> bool {
+    let has_acl_rules = text.split_whitespace().any(|word| word == "on" || word.starts_with("+@"));
+    let (mut start, mut follows_directive) = (0, false);
+    for chunk in text.split_inclusive(|c: char| c.is_whitespace() || c == '=') {
+        let word = chunk.trim_end().trim_end_matches(['=', ':']);
+        if !word.is_empty() && (follows_directive || has_acl_rules && word.starts_with(['>', '<'])) {
+            break;
+        }
+        follows_directive |= is_secret_directive(word);
+        start += chunk.len();
+    }
+    let has_password = start < text.len();
+    if has_password {
+        text.replace_range(start.., MASK);
+    }
+    has_password
+}
+
+/// The secrets in a server's configuration file, in addition to the passwords that `cachewright-scan` reads from its
+/// directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
 pub fn secret_spans_in_conf(id: SourceId, source: &Source) -> Vec<Span> {
     let mut finder = SecretFinder { text: &source.text, ranges: Vec::new() };
     for (index, line) in source.text.lines().enumerate() {
@@ -102,10 +175,12 @@ impl SecretFinder<'_> {
             {
                 self.ranges.push(entry.key_span.range());
             }
-            self.redact_after_secret_name(entry.key_span.range(), |word, _| is_secret_directive(word));
+            self.add_after_secret_name(entry.key_span.range(), |word, _| is_secret_directive(word));
             let is_secret = match (key.as_str(), &entry.value.value) {
                 ("env", RawValue::Text(name)) if is_env_var(name) => false,
-                ("file", RawValue::Text(_)) => false,
+                ("file", RawValue::Text(path)) => {
+                    in_secret && !path.starts_with('/') && !looks_like_a_path(path)
+                }
                 ("auth", RawValue::Text(_) | RawValue::List(_)) => true,
                 // A host named `auth-1` or the lint `shared-password` is not a misspelled secret key.
                 (_, RawValue::Table(_)) if key_index().name_map_keys.contains(table_key) => in_secret,
@@ -128,10 +203,14 @@ impl SecretFinder<'_> {
             }
             _ if is_secret => self.ranges.push(node.span.range()),
             _ => {
-                self.redact_after_secret_name(node.span.range(), |word, _| is_secret_directive(word));
+                self.add_after_secret_name(node.span.range(), |word, _| is_secret_directive(word));
                 self.add_acl_passwords(node.span.range());
                 if matches!(key, "rules" | "user") {
                     self.add_malformed_acl_passwords(node.span.range());
+                    // With escapes, the text in the file does not show where the password is.
+                    if self.text[node.span.range()].contains('\\') {
+                        self.ranges.extend(literal_secrets(key, node).into_iter().map(Span::range));
+                    }
                 }
             }
         }
@@ -145,11 +224,11 @@ impl SecretFinder<'_> {
         }
     }
 
-    /// Redacts the rest of a line that starts like `password …`, or contains `password = …` or a secret directive.
+    /// Marks the rest of a line that starts like `password …`, or contains `password = …` or a secret directive.
     fn visit_line(&mut self, range: Range<usize>) {
         let line = &self.text[range.clone()];
         let name = line.split(is_separator).find(|word| !matches!(*word, "" | "sentinel"));
-        self.redact_after_secret_name(range.clone(), |word, tail| {
+        self.add_after_secret_name(range.clone(), |word, tail| {
             // A word before `=` or `:` names a setting, unless it is part of an ACL pattern such as `~auth:*`.
             let is_key = name == Some(word)
                 || (tail.trim_start().starts_with(['=', ':']) && !word.contains(['~', '&']));
@@ -161,8 +240,8 @@ impl SecretFinder<'_> {
         self.add_acl_passwords(range);
     }
 
-    /// Redacts everything after the first word that `names_secret` accepts, given the word and the text after it.
-    fn redact_after_secret_name(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
+    /// Marks everything after the first word that `names_secret` accepts, given the word and the text after it.
+    fn add_after_secret_name(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
         let mut rest = self.text[range.clone()].trim_end_matches(QUOTES);
         let end = range.start + rest.len();
         while let Some(word_len) = rest.find(is_separator) {
@@ -175,7 +254,7 @@ impl SecretFinder<'_> {
         }
     }
 
-    /// Redacts every invalid ACL rule from the first `>`, `<` or `#` on, as in `on>password` and `> password`.
+    /// Marks every invalid ACL rule from the first `>`, `<` or `#` on, as in `on>password` and `> password`.
     fn add_malformed_acl_passwords(&mut self, range: Range<usize>) {
         let (mut start, mut after_marker) = (range.start, false);
         for word in self.text[range].split_inclusive(char::is_whitespace) {
@@ -190,7 +269,7 @@ impl SecretFinder<'_> {
         }
     }
 
-    /// Redacts the passwords in the ACL rules `>password` and `<password`.
+    /// Marks the passwords in the ACL rules `>password` and `<password`.
     fn add_acl_passwords(&mut self, range: Range<usize>) {
         let mut start = range.start;
         for word in self.text[range].split_inclusive(char::is_whitespace) {
@@ -322,56 +401,85 @@ impl KeyIndex {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::path::Path;
 
-    fn redacted(find: fn(SourceId, &Source) -> Vec<Span>, text: &str) -> Vec<&str> {
+    use cachewright_diagnostic::Level;
+
+    use super::*;
+    use crate::spec::{MemoryFiles, load};
+    use crate::testing::diagnose;
+
+    fn marked_in_layer(text: &str) -> Vec<&str> {
+        let layers = load(Path::new("a"), &MemoryFiles::new(&[("a", text)]), &mut Diagnostics::default());
+        let secrets = layers.sources.get(SourceId::default()).secrets();
+        secrets.iter().map(|secret| &text[secret.clone()]).collect()
+    }
+
+    fn found_in_conf(text: &str) -> Vec<&str> {
         let mut sources = Sources::default();
         let id = sources.add("file", text);
-        find(id, sources.get(id)).into_iter().map(|span| &text[span.range()]).collect()
+        secret_spans_in_conf(id, sources.get(id)).into_iter().map(|span| &text[span.range()]).collect()
     }
 
     #[test]
-    fn passwords_in_a_layer_are_redacted() {
-        for (text, secret) in [
-            ("users.a.passwords = ['b']", "'b'"),
-            ("mastrauth = [{ env = 'A' }, 'b']", "'b'"),
-            ("[password]\nvalue = 1234", "1234"),
-            ("password = { env = 'a-b' } # why", "'a-b'"),
-            ("rules = 'on >hunter2 ~*'", "hunter2"),
-            ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
-            ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
+    fn no_message_quotes_a_password_inside_another_string() {
+        let head = "format = 1\nname = 'x'\nhosts.a.address = '127.0.0.1'\n\
+                    [redis.s]\nversion = '7.2'\ntopology = 'standalone'\n";
+        for line in [
+            "hosts = ['requirepass hunter2']",
+            "hosts = ['a']\npurpose = 'on >hunter2 ~*'",
+            "hosts = ['a']\n'masterauth=hunter2' = 1",
+            "hosts = ['a']\nconfig.hz = \"1\\nrequirepass hunter2\"",
+            "hosts = ['a']\nconfig.proc-title-template = 'requirepass hunter2'",
+            "hosts = ['a']\nconfig.requirepass = { env = 'A', hunter2 = true }",
         ] {
-            assert_eq!(redacted(secret_spans_in_layer, text), [secret]);
+            let diagnostics = diagnose(&format!("{head}{line}\n"));
+            assert!(diagnostics.iter().any(|found| found.level == Level::Error), "{line}");
+            assert!(!format!("{diagnostics:?}").contains("hunter2"), "{diagnostics:#?}");
         }
     }
 
     #[test]
-    fn references_and_names_are_not_redacted() {
+    fn passwords_in_a_layer_are_marked() {
+        for (text, secret) in [
+            ("users.a.passwords = ['b']", "b"),
+            ("mastrauth = [{ env = 'A' }, 'b']", "b"),
+            ("[password]\nvalue = 1234", "1234"),
+            ("password = { env = 'a-b' } # why", "a-b"),
+            ("password = { file = 'hunter2' }", "hunter2"),
+            (r#"rules = "\u003ehunter2""#, r"\u003ehunter2"),
+            ("rules = 'on >hunter2 ~*'", "hunter2"),
+            ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
+            ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
+        ] {
+            assert_eq!(marked_in_layer(text), [secret]);
+        }
+    }
+
+    #[test]
+    fn references_and_names_are_not_marked() {
         let text = "passwords = [{ env = 'A' }, { file = '/a' }] # ask the author\nunset = ['requirepass', 'hz']\n\
                     auth-user = 'z'\nlints.shared-password = 'allow'\n[redis.passports]\nversion = '7.2'";
-        assert_eq!(redacted(secret_spans_in_layer, text), [""; 0]);
+        assert_eq!(marked_in_layer(text), [""; 0]);
     }
 
     #[test]
-    fn a_layer_that_does_not_parse_is_redacted_entirely() {
+    fn a_layer_that_does_not_parse_is_marked_entirely() {
         let text = "a = 1\nTOKEN=hunter2\n";
-        assert_eq!(redacted(secret_spans_in_layer, text), [text]);
+        assert_eq!(marked_in_layer(text), [text]);
     }
 
     #[test]
-    fn commented_and_malformed_conf_lines_are_redacted() {
+    fn commented_and_malformed_conf_lines_are_marked() {
         let text =
             "hz 10\n# it's fine\n# sentinel auth-pass m a\nrequirepass=b\nmastrauth \"c\n# user u on >d\n";
-        assert_eq!(
-            redacted(secret_spans_in_conf, text),
-            ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]
-        );
+        assert_eq!(found_in_conf(text), ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]);
     }
 
     #[test]
-    fn ordinary_conf_lines_are_not_redacted() {
+    fn ordinary_conf_lines_are_not_marked() {
         let text = "dir \"/var/lib\ntls-auth-clients no\ntls-key-file /run/secrets/key # a > b\nuser a nopass ~auth:* +auth bad\n";
-        assert_eq!(redacted(secret_spans_in_conf, text), [""; 0]);
+        assert_eq!(found_in_conf(text), [""; 0]);
     }
 
     #[test]

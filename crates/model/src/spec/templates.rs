@@ -4,10 +4,11 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, SourceId, Span, Spanned, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, SourceId, Sources, Span, Spanned, builtin};
 
 use super::Spec;
 use super::load::{self, FileReader, Layers, normalize, unreadable_help};
+use super::secrets::mentions_secret;
 
 /// The extension of templates. Other files in the directory are ignored.
 const EXTENSION: &str = ".j2";
@@ -93,7 +94,11 @@ impl TemplateDir {
         let path = dir.join(&name);
         match load::read(&path, reader, &mut layers.sources) {
             Ok(source) => {
-                let text = layers.sources.get(source).text.as_str().into();
+                let text: Arc<str> = layers.sources.get(source).text.as_str().into();
+                // A template has no structure that shows where the secret is.
+                if mentions_secret(&text) {
+                    layers.sources.mark_secrets([Sources::span(source, 0..text.len())]);
+                }
                 self.files.push(TemplateFile { name, source, text });
             }
             Err(reason) => {

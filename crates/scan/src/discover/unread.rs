@@ -56,7 +56,7 @@ impl UnreadFile {
         let id = sources.add_with_syntax(self.path.to_string_lossy(), &*text, Syntax::RedisConf);
         let text = sources.mapped_source(id);
         // We do not know where this format keeps its passwords.
-        sources.secret_spans.push(text.span());
+        sources.mark_secrets([text.span()]);
         let (line, reason, help) = match &self.reason {
             UnreadReason::Unsupported(format) => (
                 format.server_line(&self.path, &text),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, builtin};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, builtin};
 use cachewright_model::spec::{Layers, Spec};
 use cachewright_model::{Model, Origin, Setting, SettingValue, spec};
 use cachewright_servers::catalog;
@@ -16,7 +16,6 @@ pub(super) struct Lowered {
     pub model: Option<Model>,
     /// What is wrong with single settings.
     pub diagnostics: Diagnostics,
-    pub password_spans: Vec<Span>,
 }
 
 impl ServerCheck<'_> {
@@ -70,7 +69,7 @@ impl ServerCheck<'_> {
                 .into_iter()
                 .map(|(span, error)| Diagnostic::new(builtin::SYNTAX, span, error.to_string())),
         );
-        Lowered { model, diagnostics, password_spans: secrets.spans }
+        Lowered { model, diagnostics }
     }
 
     /// A spec cannot set `replicaof`, so lowering leaves it out.

@@ -34,6 +34,7 @@ struct Copies {
 
 /// Checks each server, and those that work together as a whole. Every span of the result is in a real file.
 pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Compiled {
+    let stack = &stack.concealed();
     let check = |indexes: Vec<usize>| {
         let check = ServerCheck::new(&stack.sources, &stack.servers[indexes[0]], today);
         Copies { result: check.run_with_default(requested), indexes }
@@ -47,7 +48,6 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
     let of_server = |index| move |diagnostic| Diagnostic { server: Some(index), ..diagnostic };
     for Copies { indexes, result } in &checked {
         all.diagnostics.extend(result.diagnostics.iter().cloned().map(of_server(indexes[0])));
-        all.password_spans.extend(&result.password_spans);
     }
     let are_roles_known = peers::check_together(stack, &checked, today, &mut all.diagnostics);
     let is_fatal =

@@ -57,7 +57,7 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         }
         _ => None,
     };
-    let hash = |span: &Span| Some((*span, hash_at(&stack.sources, *span)?));
+    let hash = |span: Span| Some((span, hash_at(&stack.sources, span)?));
     Some(Peer {
         name: result.row(server).name,
         // `replicas` counts all servers of the declaration, so it only applies if they are all identical.
@@ -72,7 +72,7 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         sentinel: sentinel.cloned(),
         monitored: if is_known("monitor") { monitored(server) } else { BTreeMap::new() },
         sentinel_id: id,
-        password_hashes: result.password_spans.iter().filter_map(hash).collect(),
+        password_hashes: server.password_spans().into_iter().filter_map(hash).collect(),
     })
 }
 

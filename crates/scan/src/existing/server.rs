@@ -34,7 +34,6 @@ pub(super) struct ServerResult {
     /// For a sentinel: its model, with only the settings that are certain.
     pub known_sentinel: Option<Model>,
     pub diagnostics: Diagnostics,
-    pub password_spans: Vec<Span>,
     pub unknowns: Vec<Unknown>,
     pub gaps: BTreeSet<Gap>,
 }
@@ -71,14 +70,13 @@ impl<'s> ServerCheck<'s> {
 
     pub(super) fn run(&self, choice: ReleaseChoice) -> ServerResult {
         let target = self.target(choice.release);
-        let Lowered { model, diagnostics, password_spans } = self.lower(self.server.kind, &target);
+        let Lowered { model, diagnostics } = self.lower(self.server.kind, &target);
         let mut result = ServerResult {
             choice,
             model,
             known_config: None,
             known_sentinel: None,
             diagnostics,
-            password_spans,
             unknowns: self.server.all_unknowns(self.sources),
             // Until the rules have run.
             gaps: BTreeSet::from([Gap::Fact(Fact::Settings)]),

@@ -34,7 +34,7 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
             }
         }
         ConfigKind::Server | ConfigKind::Acl => {
-            let is_public = |dir: &Value| !original.sources.tainted_words.appear_in(&dir.to_string());
+            let is_public = |dir: &Value| instance.server.is_public(&dir.to_string());
             implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)));
         }
     }

@@ -23,8 +23,7 @@ pub struct ImportedCaches {
 }
 
 pub fn import_caches(name: &str, stack: &Stack, today: Date) -> ImportedCaches {
-    let (mut root, mut names, mut notes) =
-        (RawTable::default(), BTreeSet::new(), notes::from_readers(stack, &[]));
+    let (mut root, mut names, mut notes) = (RawTable::default(), BTreeSet::new(), notes::from_readers(stack));
     set_path(&mut root, &["format"], RawValue::Integer(1));
     set_path(&mut root, &["name"], RawValue::Text(if is_name(name) { name } else { "imported" }.to_owned()));
     let mut to_do = Vec::new();

@@ -114,7 +114,7 @@ pub fn import_with_secrets(
         instances.push(instance);
         originals.push(original);
     }
-    notes.extend(notes::from_readers(stack, &secrets.spans));
+    notes.extend(notes::from_readers(stack));
     for cache in stack.caches.iter().filter(|cache| cache.is_server) {
         let message = format!("`{}` is on a managed service: import its files separately", cache.name.value);
         notes.push(Note::at(Severity::Unknown, sources, cache.name.span, &message));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cachewright_diagnostic::{Level, Redaction, Sources, Span, builtin};
+use cachewright_diagnostic::{Level, Sources, Span, builtin};
 use cachewright_lint::Compiled;
 use cachewright_model::runtime::NetworkMode;
 use cachewright_model::spec::SecretRef;
@@ -72,21 +72,20 @@ pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
 }
 
 /// What the readers could not read, or found wrong.
-pub(super) fn from_readers(stack: &Stack, secret_spans: &[Span]) -> Vec<Note> {
+pub(super) fn from_readers(stack: &Stack) -> Vec<Note> {
     let (sources, mut notes) = (&stack.sources, Vec::new());
-    let redaction = Redaction::new(sources, secret_spans);
     for unknown in stack.servers.iter().flat_map(|server| &server.unknowns) {
         let effect = match unknown.scope {
             UnknownScope::AnySetting | UnknownScope::AnyLine => "lack settings, users and passwords",
             _ => "be incomplete",
         };
-        let message = format!("the spec may {effect}: {}", redaction.redact_message(&unknown.reason));
+        let message = format!("the spec may {effect}: {}", unknown.reason);
         notes.push(Note::at(Severity::Unknown, sources, unknown.span, &message));
     }
     for diagnostic in stack.diagnostics.iter() {
         let is_unknown = diagnostic.rule == builtin::PARTLY_CHECKED;
         let severity = if is_unknown { Severity::Unknown } else { severity(diagnostic.level) };
-        let message = redaction.redact_message(&diagnostic.title).into_owned();
+        let message = diagnostic.title.clone();
         notes.push(match diagnostic.span() {
             Some(span) => Note::at(severity, sources, span, &message),
             None => Note { severity, message },

@@ -226,11 +226,7 @@ impl<'s> Original<'s> {
             (Ok(_), _) if key.is_secret() => None,
             (_, Some(Provenance::Unknown)) => Some(LineOutcome::Unreadable),
             (Err(reason), _) => Some(*reason),
-            (Ok(values), Some(Provenance::Confidential))
-                if !(key.is_known(self.snapshot.target) && values.iter().all(is_scalar)) =>
-            {
-                Some(LineOutcome::Confidential)
-            }
+            (Ok(_), Some(Provenance::Confidential)) => Some(LineOutcome::Confidential),
             (Ok(values), _) if values.iter().any(|value| may_have_password(&key, value)) => {
                 Some(LineOutcome::MayBeSecret)
             }

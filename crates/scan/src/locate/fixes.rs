@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use cachewright_diagnostic::{Applicability, Diagnostic, Edit, Provenance, Sources, Span, Syntax, builtin};
 
+use crate::conceal::has_stand_in;
 use crate::{ExistingServer, Stack};
 
 const QUOTES: [char; 2] = ['"', '\''];
@@ -12,7 +13,11 @@ const QUOTES: [char; 2] = ['"', '\''];
 pub(super) fn translate(diagnostic: &mut Diagnostic, stack: &Stack, is_release_assumed: bool) {
     let Some(mut fix) = diagnostic.fix.take() else { return };
     let edits = fix.edits.iter().map(|edit| match edit {
-        Edit::Replace { span, .. } if !stack.sources.get(span.source).is_mapped() => Some(edit.clone()),
+        Edit::Replace { text, .. } if has_stand_in(text) => None,
+        Edit::Replace { span, .. } if !stack.sources.get(span.source).is_mapped() => {
+            // The value of a variable has to be changed where it is set.
+            (!stack.sources.slice(*span).contains('$')).then(|| edit.clone())
+        }
         Edit::Replace { span, text } => replacement(*span, text, &stack.sources),
         Edit::Remove { span } => removal(*span, &stack.sources),
         Edit::Insert { .. } => None,

@@ -1,7 +1,5 @@
-//! Moves findings from the text that a server reads to the files that the user wrote, and leaves behind what must not
-//! be printed.
+//! Moves findings from the text that a server reads to the files that the user wrote.
 
-mod confidential;
 mod fixes;
 mod notation;
 
@@ -9,12 +7,10 @@ use cachewright_diagnostic::{Diagnostic, Location, Sources, Span, merge_duplicat
 use cachewright_lint::silence::{has_ignore_comment, silence};
 use cachewright_lint::{CheckedServer, Compiled};
 
-use self::confidential::ConfidentialValues;
 use crate::Stack;
 
 pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
     let sources = &checked.sources;
-    let confidential = ConfidentialValues::new(stack);
     checked.diagnostics.retain_mut(|diagnostic| {
         diagnostic.server = diagnostic.server.or_else(|| owning_server(diagnostic, stack));
         let server = diagnostic.server.map(|index| &stack.servers[index]);
@@ -22,11 +18,10 @@ pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
             diagnostic.location = Location::Span(diagnostic.span().unwrap_or(server.declaration.span));
             diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
         }
-        // This and the fixes need the provenance of the text, which is lost once the spans are resolved.
-        confidential.remove_from(diagnostic, server, sources);
         let is_assumed = |row: &CheckedServer| {
             row.is_release_assumed && server.is_none_or(|server| server.declaration.span == row.name.span)
         };
+        // This needs the provenance of the text, which is lost once the spans are resolved.
         fixes::translate(diagnostic, stack, checked.servers.iter().any(is_assumed));
         resolve_spans(diagnostic, sources);
         true

@@ -10,6 +10,7 @@ use cachewright_servers::text::conf::ConfDoc;
 
 use super::argv::CommandLine;
 use super::{ExistingServer, StartVars, mark_placeholders};
+use crate::conceal::passwords::add_config;
 use crate::loader::normalize;
 use crate::process::{FileEntry, LookupError, Process};
 use crate::{ConfigKind, FileKind, Loader};
@@ -96,7 +97,7 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
         let text = self.drop_unknown_lines(text);
         let syntax = if self.server.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { syntax };
         let (index, doc) = (self.server.docs.len(), ConfDoc::parse(text.as_str()));
-        let id = self.loader.sources.add_mapped(&text, syntax);
+        let id = add_config(&text, &doc, syntax, &mut self.loader.sources);
         self.bytes += text.len();
         self.server.docs.push((id, doc.clone()));
         if self.server.kind == ConfigKind::Acl {
@@ -129,7 +130,8 @@ impl<'a, 'files> ConfigReader<'a, 'files> {
                 self.server.unknowns[first_new..]
                     .iter_mut()
                     .for_each(|unknown| unknown.scope = scope.clone());
-                let id = self.loader.sources.add_mapped(&text, Syntax::RedisConf);
+                let lines = ConfDoc::parse(text.as_str());
+                let id = add_config(&text, &lines, Syntax::RedisConf, &mut self.loader.sources);
                 self.server.acl_file = Some((id, AclFile::parse(text.as_str())));
             }
             Err(error) => self.add_unread(scope, UnreadConfig { path, written, error }),
@@ -305,7 +307,7 @@ pub(crate) fn path_suffixes(path: &Path) -> impl Iterator<Item = PathBuf> {
 
 /// A file's name for a message. An argument with whitespace is several words in one, and may include a password.
 pub(crate) fn describe_file(written: &MappedText) -> String {
-    let is_printable = !written.has(Provenance::Confidential) && !written.contains(char::is_whitespace);
+    let is_printable = !written.is_secret() && !written.contains(char::is_whitespace);
     if is_printable { format!("`{}`", written.as_str()) } else { "the file named here".to_owned() }
 }
 

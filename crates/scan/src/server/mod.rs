@@ -23,6 +23,7 @@ use self::config::ConfigReader;
 pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
 pub(super) use self::start_vars::StartVars;
 pub(super) use self::template::mark_placeholders;
+use super::conceal::PublicWords;
 use super::loader::{InputFile, normalize};
 use super::process::{Environment, FileSystem, Process, shell};
 use super::readers::live::LiveServerInfo;
@@ -58,6 +59,8 @@ pub struct ExistingServer {
     pub(super) env: Environment,
     /// Empty if the server is fully known.
     pub unknowns: Vec<Unknown>,
+    /// Set once its whole stack is read.
+    pub(super) public_words: PublicWords,
 }
 
 /// Keeps derived names below the length limit for names in a spec.
@@ -81,6 +84,7 @@ impl ExistingServer {
             live: None,
             env: Environment::default(),
             unknowns: Vec::new(),
+            public_words: PublicWords::default(),
         }
     }
 
@@ -214,6 +218,11 @@ impl ExistingServer {
     /// Whether its container runs none of the engines that we know.
     pub fn is_fork(&self) -> bool {
         self.runtime.is_some() && self.engine.is_none() && self.order.is_empty()
+    }
+
+    /// Whether a path or a host name, which has no source map, may be printed or copied into a spec.
+    pub fn is_public(&self, text: &str) -> bool {
+        self.public_words.allows_text(text)
     }
 
     pub fn address(&self) -> Option<&str> {

@@ -12,6 +12,7 @@ use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
 use regex::Regex;
 
 use crate::ExistingServer;
+use crate::conceal::PublicWords;
 use crate::process::Environment;
 
 /// Maps each password found to the environment variable that replaces it.
@@ -21,11 +22,11 @@ pub struct ImportedSecrets {
     sources: Option<Sources>,
     /// The variables of the server that is being read.
     env: Environment,
+    /// Which of their names may get into the spec.
+    public_words: PublicWords,
     /// Whether a script may edit that server's lines, so that a literal password may be a placeholder.
     may_be_edited: bool,
     variables: BTreeMap<Vec<u8>, Variable>,
-    /// The spans to redact.
-    pub spans: Vec<Span>,
 }
 
 struct Variable {
@@ -42,18 +43,18 @@ impl fmt::Debug for ImportedSecrets {
 
 impl ImportedSecrets {
     pub(crate) fn for_sources(self, sources: &Sources) -> Self {
-        ImportedSecrets { sources: Some(sources.clone()), spans: Vec::new(), ..self }
+        ImportedSecrets { sources: Some(sources.clone()), ..self }
     }
 
     /// Sets the server that the following passwords belong to.
     pub(super) fn begin_server(&mut self, server: &ExistingServer) {
         self.env = server.env.clone();
+        self.public_words = server.public_words.clone();
         self.may_be_edited = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
     }
 
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
-        self.spans.push(span);
         if !self.variables.contains_key(password) {
             let variable = self.new_variable(&String::from_utf8_lossy(password), name, span);
             self.variables.insert(password.to_vec(), variable);
@@ -76,10 +77,9 @@ impl ImportedSecrets {
             .names_with_value(password)
             .filter(|name| may_hold_secret(name))
             .min_by_key(|name| (!name.contains("PASS"), name.len()));
-        let is_tainted =
-            |name: &str| self.sources.iter().any(|sources| sources.tainted_words.appear_in(name));
-        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name) && !is_tainted(name);
-        let base = own_name.into_iter().chain(in_env).chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
+        let is_usable = |name: &&str| is_env_var(name) && !is_reserved_variable(name);
+        let found = own_name.into_iter().chain(in_env).filter(|name| self.public_words.allows_variable(name));
+        let base = found.chain([fallback]).find(is_usable).unwrap_or("PASSWORD");
         let taken = self.names();
         let numbered = (2..usize::MAX).map(|number| format!("{base}_{number}"));
         let name =

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope, directive};
 use cachewright_servers::catalog::{SettingOwner, Target};
 use cachewright_servers::text::conf::quote_conf;
@@ -43,9 +42,6 @@ pub(super) fn read_sentinel(
             if is_per_primary { (Some(args[0].to_string_lossy()), &args[1..]) } else { (None, args) };
         let words: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
         let monitored = primary.map(|name| primaries.entry(name.into_owned()).or_default());
-        if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
-            secrets.spans.extend(args.iter().map(|arg| source_span(*source, arg.span)));
-        }
         let facts = known.and_then(|known| known.revisions_in(target.versions).last());
         if facts.is_some_and(|facts| args.len() > facts.args.len()) {
             // Sentinel rejects a line with too many arguments.

@@ -125,10 +125,6 @@ impl ServerTables {
                 }
             }
         }
-        for span in user.rules.errors.iter().map(|error| source_span(source, error.span)) {
-            // An invalid rule may be a password that is missing its `>`.
-            secrets.spans.push(span);
-        }
         let key = source_span(source, user.name.span);
         // Users are disabled unless they have the rule `on`.
         match enabled {
@@ -165,16 +161,11 @@ fn spec_value(
     let (source, last) = lines.last()?;
     let span = |source: SourceId, line: &ConfDirective| args_span(source, &line.args, line);
     let last_span = span(*source, last);
-    let is_malformed_secret = last.args.len() > 1 && known.is_some_and(|(directive, _)| directive.secret);
-    let may_be_secret = is_malformed_secret || may_hold_secret(&last.lowercase_name());
-    if may_be_secret {
-        secrets.spans.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
-    }
     let Some((directive, facts)) = known else {
         // Probably a misspelled password directive: keep its value out of the spec.
         let is_name =
             last.lowercase_name().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-        if may_be_secret || !is_name {
+        if may_hold_secret(&last.lowercase_name()) || !is_name {
             return None;
         }
         let items = last.args.iter().map(|arg| string_node(&arg_text(arg), source_span(*source, arg.span)));

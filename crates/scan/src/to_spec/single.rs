@@ -1,11 +1,9 @@
 //! Wraps one server's settings in a minimal spec, so that the rules for specs can check them.
 
-use cachewright_diagnostic::{SourceId, Span};
+use cachewright_diagnostic::Span;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_servers::catalog::{Engine, Modules, Target, Version};
 use cachewright_servers::text;
-use cachewright_servers::text::conf::ConfDirective;
 
 use super::secrets::ImportedSecrets;
 use super::sentinel::read_sentinel;
@@ -65,9 +63,6 @@ pub(crate) fn single_server_spec(
         record.set("build", RawValue::Table(build), start);
     }
     let lines: Vec<_> = server.lines().collect();
-    for (source, line) in &lines {
-        record_secret_spans(*source, line, secrets);
-    }
     match kind {
         ConfigKind::Server | ConfigKind::Acl => {
             let ServerTables { config, users } = read_server(server, target, secrets);
@@ -119,17 +114,4 @@ pub(crate) fn single_server_spec(
     }
     root.set("hosts", RawValue::Table(hosts), start);
     (root, errors)
-}
-
-/// Records every possible password, even on lines that the server rejects or that a later line overrides.
-fn record_secret_spans(source: SourceId, line: &ConfDirective, secrets: &mut ImportedSecrets) {
-    // `sentinel auth-pass NAME PASSWORD`
-    let (name, args) = match line.args.split_first() {
-        Some((subcommand, args)) if line.has_name("sentinel") => (subcommand.to_string_lossy(), args),
-        _ => (line.lowercase_name(), line.args.as_slice()),
-    };
-    let args = if name == "masteruser" { args.get(1..).unwrap_or_default() } else { args };
-    if name == "masteruser" || may_hold_secret(&name) {
-        secrets.spans.extend(args.iter().map(|arg| super::source_span(source, arg.span)));
-    }
 }

@@ -125,8 +125,8 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
 /// Each message with the name of its deployment, or else of its file.
 fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     let mut all = Vec::new();
-    for UpgradeDiagnostics { diagnostics, sources, secrets, is_auto_fixable: is_fixed } in &diff.diagnostics {
-        let report = CheckReport { diagnostics, sources, redact: secrets };
+    for UpgradeDiagnostics { diagnostics, sources, is_auto_fixable: is_fixed } in &diff.diagnostics {
+        let report = CheckReport { diagnostics, sources };
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
                 Some(Owner::Deployment(name)) => name.clone(),

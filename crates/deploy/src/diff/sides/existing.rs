@@ -49,7 +49,6 @@ impl StackComparison {
         let batches = findings.map(|checked| UpgradeDiagnostics {
             diagnostics: checked.diagnostics.clone(),
             sources: checked.sources.clone(),
-            secrets: checked.secret_spans(),
             is_auto_fixable: false,
         });
         Diff { diagnostics: batches.collect(), ..diff_existing(&self.old, &self.new) }

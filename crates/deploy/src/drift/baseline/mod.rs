@@ -41,7 +41,7 @@ impl Baseline {
     pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
         let (mut sources, mut diagnostics) = (Sources::default(), Diagnostics::default());
         let id = sources.add(name, text);
-        let spec = read_baseline(id, text, &mut diagnostics);
+        let spec = read_baseline(id, &mut sources, &mut diagnostics);
         match spec {
             Some(spec) if diagnostics.is_empty() => Ok(Baseline { sources, entries: entries(&spec) }),
             _ => {

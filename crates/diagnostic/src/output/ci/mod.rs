@@ -28,12 +28,8 @@ impl Suite {
         Suite { name: name.to_owned(), nodes: Vec::new(), messages: messages::resolve(report) }
     }
 
-    /// Builds a suite without any secret spans to redact, so the diagnostics must not contain secrets.
     pub fn new(name: &str, diagnostics: impl IntoIterator<Item = Diagnostic>, sources: &Sources) -> Self {
-        Suite::from_report(
-            name,
-            &CheckReport { diagnostics: &diagnostics.into_iter().collect(), sources, redact: &[] },
-        )
+        Suite::from_report(name, &CheckReport { diagnostics: &diagnostics.into_iter().collect(), sources })
     }
 }
 

@@ -34,7 +34,10 @@ pub(crate) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) {
             blocks.flat_map(|block| SECRET_ARGUMENTS.into_iter().flat_map(|name| block[name].one_or_many()));
         // An expression may contain a literal.
         let secrets = secrets.filter(|secret| secret.as_str().and_then(reference_path).is_none());
-        loader.sources.secret_spans.extend(secrets.map(|secret| secret.span));
+        loader.sources.mark_secrets(secrets.map(|secret| secret.span));
+        let rules = resources.iter().map(|resource| &resource.body["access_string"]);
+        let with_password = rules.filter(|rules| rules.as_str().is_some_and(users::has_password));
+        loader.sources.mark_secrets(with_password.map(|rules| rules.span));
         let caches = Module { resources: &resources, diagnostics: &mut loader.diagnostics }.caches();
         loader.caches.extend(caches);
     }

@@ -2,9 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 use cachewright_model::spec::is_name;
 use cachewright_servers::catalog::{Engine, Release};
+use cachewright_servers::text::acl::read_rules;
 
 use super::{Module, mistake, newest, reference_path};
 use crate::managed::resources::{Argument, Resource, UNKNOWN, blocks, text};
@@ -12,6 +13,12 @@ use crate::managed::{ManagedCache, Property};
 use crate::yaml::Yaml;
 
 const PASSWORD_LENGTH: RangeInclusive<usize> = 16..=128;
+
+/// Whether ACL rules add or remove a password or its hash, even with a mistake, as in `on>password`.
+pub(super) fn has_password(rules: &str) -> bool {
+    let is_pattern = |rule: &str| rule.trim_start_matches('(').starts_with(['~', '&', '%']);
+    rules.split_whitespace().any(|rule| !is_pattern(rule) && rule.contains(['>', '<', '#', '!']))
+}
 
 impl<'a> Module<'a> {
     pub(super) fn users(&mut self, cache: &mut ManagedCache, body: &Yaml) {
@@ -113,12 +120,29 @@ impl<'a> Module<'a> {
         let is_enabled = access.split_whitespace().rfind(|word| ["on", "off"].contains(word)) == Some("on");
         let mut rules: Vec<&str> =
             access.split_whitespace().filter(|word| !["on", "off"].contains(word)).collect();
+        let inline_passwords = rules.iter().filter(|rule| rule.starts_with(['>', '#'])).count();
+        if has_password(access.value) {
+            self.diagnostics.push(
+                Diagnostic::new(builtin::LITERAL_SECRET, access.span, format!("a password of `{name}` is in its access string"))
+                    .help("move it to `passwords`, and pass it in as a variable")
+                    .note("these files are checked in and shown in reviews; change the password, it is no longer secret"),
+            );
+            // What is not a rule may be the rest of a password with a space in it.
+            rules.retain(|rule| {
+                !has_password(rule) && read_rules(rule.trim_matches(['(', ')'])).errors.is_empty()
+            });
+        }
         // A stand-in has the wrong engine for a user without a password.
         if is_open && is_enabled && cache.is_server {
             rules.push("nopass");
         }
         let rules = if rules.is_empty() { "-@all".to_owned() } else { rules.join(" ") };
-        cache.add_user(&name, Spanned::new(&rules, access.span), is_enabled, passwords.len());
+        cache.add_user(
+            &name,
+            Spanned::new(&rules, access.span),
+            is_enabled,
+            passwords.len() + inline_passwords,
+        );
     }
 
     fn check_password(&mut self, password: &Yaml) {

@@ -5,7 +5,7 @@ use cachewright_diagnostic::MappedText;
 use super::facts::FACTS;
 use super::state::{Binding, Interpreter, Jump, STEP, Status};
 use super::syntax::Redirect;
-use super::text::{has_flag, is_placeholder, join_words, operands, strs};
+use super::text::{from_file_system, has_flag, is_placeholder, join_words, operands, strs};
 use super::word::{Part, Word};
 
 impl Interpreter<'_, '_> {
@@ -187,8 +187,9 @@ impl Interpreter<'_, '_> {
             ["cd" | "pushd" | "popd", ..] => {
                 match operands(rest).first().and_then(|dir| Some((dir, self.resolve(dir)?))) {
                     Some((dir, path)) => {
+                        let path = dir.with_text(path.to_string_lossy());
                         let path =
-                            self.loader.sources.tainted_words.restore(dir.with_text(path.to_string_lossy()));
+                            if dir.starts_with('/') { path } else { from_file_system(path, self.loader) };
                         self.set("PWD", vec![path]);
                     }
                     None => self.forget("PWD"),

@@ -30,7 +30,6 @@ impl Interpreter<'_, '_> {
                 Piece::Break => string.push_str(" "),
             }
         }
-        self.loader.sources.tainted_words.record(&string);
         string
     }
 
@@ -73,9 +72,6 @@ impl Interpreter<'_, '_> {
             }
         }
         fields.extend(field);
-        for field in &fields {
-            self.loader.sources.tainted_words.record(field);
-        }
         if has_wildcard { fields.into_iter().flat_map(|field| self.glob(field)).collect() } else { fields }
     }
 

@@ -9,7 +9,7 @@ use super::expand::is_simple_pattern;
 use super::facts::FACTS;
 use super::state::{Interpreter, STEP, Status, add_unknowns};
 use super::syntax::Redirect;
-use super::text::{base_name, has_flag, printable, quoted};
+use super::text::{base_name, from_file_system, has_flag, printable, quoted};
 use crate::loader::normalize;
 use crate::process::{FileEntry, FileSystem, LookupError};
 use crate::{FileKind, Loader, ReadError};
@@ -355,7 +355,7 @@ impl Interpreter<'_, '_> {
             Ok(paths) if !paths.is_empty() && self.spend_on_splitting(paths.len()) => paths
                 .iter()
                 .filter_map(|path| Some(pattern.with_text(format!("{dir}{}", path.file_name()?.display()))))
-                .map(|path| self.loader.sources.tainted_words.restore(path))
+                .map(|path| from_file_system(path, self.loader))
                 .collect(),
             Err(_) if pattern.starts_with('/') => {
                 vec![[pattern.slice_ref(dir), self.any_value("file")].into_iter().collect()]

@@ -7,6 +7,7 @@ use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 use super::state::{Interpreter, Jump, STEP, State, Status};
 use super::syntax::{Block, Command, CommandKind, Pipeline};
 use super::word::Word;
+use crate::kind::is_setting_name;
 
 /// How often a `while` loop is followed exactly, before it counts as running any number of times.
 const MAX_UNROLLED: usize = 16;
@@ -37,8 +38,11 @@ impl Interpreter<'_, '_> {
         let first = next_line.last_words().first().and_then(Word::unquoted);
         if let Some(option) = first.filter(|word| starts_target && word.starts_with('-')) {
             let name = option.split('=').next().unwrap_or_default();
+            // The script may come from a Secret.
+            let is_public = is_setting_name(name.trim_start_matches('-')) || name.len() == "-m".len();
+            let subject = if is_public { format!("`{name}`") } else { "this option".to_owned() };
             let title =
-                format!("`{name}` never reaches the server: the shell takes this line as a new command");
+                format!("{subject} never reaches the server: the shell takes this line as a new command");
             let help = "put the server and all its options on one line";
             let span = next_line.stages[0].span;
             self.loader.diagnostics.push(Diagnostic::new(builtin::INVALID_COMMAND, span, title).help(help));

@@ -11,6 +11,7 @@ use super::Invocation;
 use super::facts::FACTS;
 use super::files::Content;
 use super::syntax::Command;
+use super::text::from_file_system;
 use crate::Loader;
 use crate::process::{Environment, FileSystem, Process};
 
@@ -124,8 +125,7 @@ impl<'a, 'files> Interpreter<'a, 'files> {
         let span = args.first().map(MappedText::span).unwrap_or_default();
         let mut scope = Scope { unread_source: env.unread_source, ..Scope::default() };
         let values =
-            [loader.sources.tainted_words.restore(MappedText::derived(working_dir.to_string_lossy(), span))]
-                .into();
+            [from_file_system(MappedText::derived(working_dir.to_string_lossy(), span), loader)].into();
         scope.variables.insert("PWD".into(), Binding { values, is_exported: true });
         Interpreter {
             work_limit: MAX_WORK_PER_STACK.min(loader.script_work.saturating_add(MAX_WORK_PER_TRACE)),

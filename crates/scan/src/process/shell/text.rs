@@ -3,6 +3,7 @@
 use cachewright_diagnostic::{MappedText, Provenance};
 
 use super::state::STEP;
+use crate::Loader;
 
 pub(super) fn strs(args: &[MappedText]) -> Vec<&str> {
     args.iter().map(MappedText::as_str).collect()
@@ -37,10 +38,20 @@ pub(super) fn is_placeholder(text: &MappedText) -> bool {
     !text.is_empty() && text.parts().all(|part| part.known().is_none())
 }
 
-/// The text, if it is short, known and not confidential.
+/// The text, if it is short, known and not secret.
 pub(super) fn printable(text: &MappedText) -> Option<&str> {
     const MAX_BYTES: usize = 120;
-    (text.len() <= MAX_BYTES && text.provenance() <= Provenance::Derived).then_some(text.as_str())
+    (text.len() <= MAX_BYTES && text.known().is_some() && !text.is_secret()).then_some(text.as_str())
+}
+
+/// A path that the file system gave back. That keeps no source maps, so any confidential value may be in the path. Its
+/// public words are released with all others, once the stack is read.
+pub(super) fn from_file_system(path: MappedText, loader: &Loader<'_>) -> MappedText {
+    if loader.has_confidential_input && path.known().is_some() {
+        MappedText::new(path.as_str(), path.span(), Provenance::Confidential)
+    } else {
+        path
+    }
 }
 
 /// A name for a message. Text with spaces may be a whole command line, with a password.

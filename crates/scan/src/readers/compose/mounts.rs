@@ -71,7 +71,6 @@ impl<'p> Mounts<'p> {
         let specs = &self.specs[service.name.as_str()];
         container.runtime.mounts.retain(|from_image| !specs.contains_key(&from_image.path));
         for (path, spec) in specs {
-            loader.sources.tainted_words.record(&spec.target);
             if spec.target.known().is_none() {
                 let reason = "cannot tell where this is mounted";
                 container.unknowns.push(Unknown::new(UnknownScope::Runtime, spec.span, reason));

@@ -58,10 +58,6 @@ impl Service {
         for line in ["entrypoint", "command"].iter().filter_map(|key| self.definition[key].text()) {
             project.budget.spend(line.split_whitespace().count() * VALUE_OVERHEAD_BYTES, line.span())?;
         }
-        let names = self.definition["environment"].entries().iter().map(|(name, _)| name);
-        for name in names.chain(self.definition["working_dir"].text()) {
-            loader.sources.tainted_words.record(name);
-        }
         set_command(&self.definition, &mut container);
         set_health_check(&self.definition["healthcheck"], &mut container);
         set_limits(&self.definition, &mut container);

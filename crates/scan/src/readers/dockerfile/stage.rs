@@ -257,7 +257,6 @@ impl<'a> Builder<'a> {
                 .working_dir
         });
         self.budget.spend(dir.as_os_str().len(), path.span())?;
-        loader.sources.tainted_words.record(path);
         Ok(normalize(&dir.join(path.as_str())))
     }
 

@@ -90,7 +90,7 @@ impl Kustomization {
                     .unwrap_or_default();
                 let literals =
                     yaml["secretGenerator"].items().iter().flat_map(|secret| secret["literals"].items());
-                loader.sources.secret_spans.extend(literals.map(|literal| literal.span));
+                loader.sources.mark_secrets(literals.map(|literal| literal.span));
                 let mut found =
                     Kustomization { dir, yaml, own_files: [path].into(), is_input, ..Self::default() };
                 found.load_patches(loader);

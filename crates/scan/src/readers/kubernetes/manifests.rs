@@ -183,7 +183,7 @@ fn parse_or_report(text: &MappedText, loader: &mut Loader<'_>) -> Vec<Yaml> {
     {
         let source = loader.sources.get(error.source);
         let line = text.slice(source.line_range(source.line_column(error.start).line));
-        loader.sources.secret_spans.push(line.slice_ref(line.trim()).span());
+        loader.sources.mark_secrets([line.slice_ref(line.trim()).span()]);
     }
     loader.diagnostics.append(errors);
     documents
@@ -204,12 +204,12 @@ fn config_map_data(map: &Yaml) -> BTreeMap<String, FileEntry> {
 fn secret_data(secret: &Yaml, loader: &mut Loader<'_>) -> BTreeMap<String, FileEntry> {
     let decode =
         |text: &str| String::from_utf8(BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok()?).ok();
+    loader.has_confidential_input = true;
     let mut data = BTreeMap::new();
     for field in ["data", "stringData"] {
+        let values = secret[field].entries().iter().filter(|(_, value)| value.text().is_some());
+        loader.sources.mark_secrets(values.map(|(_, value)| value.span));
         for (key, value) in secret[field].entries() {
-            if value.text().is_some() {
-                loader.sources.secret_spans.push(value.span);
-            }
             let text = value
                 .as_str()
                 .and_then(|text| if field == "data" { decode(text) } else { Some(text.into()) });

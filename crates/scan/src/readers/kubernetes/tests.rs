@@ -1,4 +1,4 @@
-use cachewright_diagnostic::builtin;
+use cachewright_diagnostic::{SourceId, Sources, builtin};
 use cachewright_model::UnknownScope;
 use cachewright_model::runtime::PortScope;
 
@@ -49,7 +49,7 @@ fn references_are_expanded_for_each_pod() {
     ] {
         let stack = read(&stateful_set(&format!("args: [--dbfilename, $(A)], {env}"), "", DATA));
         assert_last_server_has(&stack, 2, &format!("dbfilename {value}"));
-        assert_eq!(stack.sources.secret_spans.len(), 2);
+        assert_eq!(stack.sources.get(SourceId::default()).secrets().len(), 2);
     }
 }
 
@@ -246,7 +246,8 @@ fn what_is_not_read_gives_one_diagnostic() {
 #[test]
 fn a_broken_line_of_a_secret_is_masked() {
     let sources = read("apiVersion: v1\nkind: Secret\nstringData:\n  a: hunter2: x\n").sources;
-    assert_eq!(sources.slice(sources.secret_spans[0]), "a: hunter2: x");
+    let shown = sources.quote(Sources::span(SourceId::default(), 0..99));
+    assert!(shown.ends_with("stringData:\n  •••\n"), "{shown}");
 }
 
 #[test]

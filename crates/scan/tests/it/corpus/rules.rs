@@ -21,8 +21,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
         for finding in compiled.diagnostics.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));
         }
-        let secrets = compiled.secret_spans();
-        let options = PrintOptions { color: false, redact: &secrets };
+        let options = PrintOptions::default();
         let text =
             cachewright_diagnostic::output::human::render(&compiled.diagnostics, &compiled.sources, &options);
         assert!(!text.contains("corpus-secret"), "{text}");

@@ -1,13 +1,23 @@
-//! Finds the passwords in files that are not specs, so that excerpts can mask them.
+//! Marks the passwords in files that are not specs, as they are read.
 //!
 //! A server's own passwords are found in the text that it reads, and traced back. Those of probes, clients and other
 //! services are found by the words before them, in any mix of YAML, JSON and shell quoting.
 
-use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
+use std::ops::Range;
+
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span, Syntax};
 use cachewright_model::spec::is_env_var;
-use cachewright_model::spec::secrets::{is_secret_directive, mentions_secret, secret_spans_in_conf};
+use cachewright_model::spec::secrets::{
+    is_secret_directive, may_hold_secret, mentions_secret, secret_spans_in_conf,
+};
+use cachewright_servers::catalog::secret_setting_names;
+use cachewright_servers::text::acl::{AclRule, read_conf_user};
 use cachewright_servers::text::code_lines;
+use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 use cachewright_servers::text::shell::is_name_char;
+
+use super::pieces::range_in;
+use crate::ExistingServer;
 
 const QUOTES: [char; 2] = ['"', '\''];
 const SECRET_NAME_PARTS: [&str; 7] = ["pass", "pwd", "secret", "token", "credential", "_key", "apikey"];
@@ -18,19 +28,89 @@ const REFERENCE_ENDINGS: [&str; 7] =
 const MAX_COMMAND_BYTES: usize = 2000;
 const MAX_ARGUMENTS: usize = 32;
 
-/// The spans to mask for one source. They are all in real files.
-pub(crate) fn in_source(id: SourceId, sources: &Sources) -> Vec<Span> {
-    let source = sources.get(id);
-    let text = sources.mapped_source(id);
-    let mut secrets: Vec<MappedText> = find(&text).into_iter().map(|secret| text.slice_ref(secret)).collect();
-    if source.is_mapped() {
-        secrets.extend(secret_spans_in_conf(id, source).into_iter().map(|span| sources.mapped(span)));
+/// Marks the passwords in a file that was just added. Call it before any text is taken from the file.
+pub(crate) fn mark_in_file(id: SourceId, sources: &mut Sources) {
+    let text = &sources.get(id).text;
+    let secrets = find(text).into_iter().filter_map(without_reference);
+    let spans: Vec<Span> = secrets.map(|secret| Sources::span(id, range_in(text, secret))).collect();
+    sources.mark_secrets(spans);
+}
+
+/// Adds text that a server reads as a source. Its passwords are marked there, and where the user typed them.
+pub(crate) fn add_config(
+    text: &MappedText,
+    doc: &ConfDoc,
+    syntax: Syntax,
+    sources: &mut Sources,
+) -> SourceId {
+    let id = sources.add_mapped(text, syntax);
+    let mut ranges: Vec<Range<usize>> = find(text).into_iter().map(|secret| range_in(text, secret)).collect();
+    ranges.extend(secret_spans_in_conf(id, sources.get(id)).into_iter().map(Span::range));
+    ranges.extend(doc.directives().flat_map(|(_, line)| possible_passwords(line)));
+    if !ranges.is_empty() {
+        let typed: Vec<Span> =
+            ranges.iter().flat_map(|range| as_written(&text.slice(range.clone()), sources)).collect();
+        sources.mark_secrets(typed);
+        sources.replace_mapped(id, &text.with_secrets(ranges));
     }
-    secrets.iter().flat_map(|secret| as_written(secret, sources)).collect()
+    id
+}
+
+/// Whether an argument is where a password goes. `setting` is the line's [`ConfDirective::setting_name`].
+pub(crate) fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
+    match setting {
+        "user" => index > 0 && is_acl_password(&arg.value),
+        "sentinel auth-pass" => index == 2,
+        "sentinel sentinel-pass" => index == 1,
+        _ => index == 0 && secret_setting_names().any(|name| name == setting),
+    }
+}
+
+/// Whether an ACL rule adds or removes a password or its hash.
+pub(super) fn is_acl_password(rule: &[u8]) -> bool {
+    rule.first().is_some_and(|first| b"><#!".contains(first))
+}
+
+impl ExistingServer {
+    /// The arguments and ACL rules that are a password or its hash.
+    pub(crate) fn password_spans(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for (source, line) in self.lines() {
+            let setting = line.setting_name();
+            let args = line.args.iter().enumerate().filter(|(index, arg)| is_password(&setting, *index, arg));
+            spans.extend(args.map(|(_, arg)| Sources::span(source, arg.span.range())));
+        }
+        if let Some((source, file)) = &self.acl_file {
+            let rules = file.users().flat_map(|(_, user)| &user.rules.rules);
+            let rules =
+                rules.filter(|rule| matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)));
+            spans.extend(rules.map(|rule| Sources::span(*source, rule.span.range())));
+        }
+        spans
+    }
+}
+
+/// Every argument that may be a password, even if the server rejects the line.
+fn possible_passwords(line: &ConfDirective) -> Vec<Range<usize>> {
+    let setting = line.setting_name();
+    let ranges = |first: usize| line.args.iter().skip(first).map(|arg| arg.span.range()).collect();
+    match setting.strip_prefix("sentinel ") {
+        Some(name) if may_hold_secret(name) => ranges(1),
+        // As in `AUTH USER PASSWORD`.
+        None if setting == "masteruser" => ranges(1),
+        None if setting == "user" => {
+            let passwords = line.args.iter().filter(|arg| is_acl_password(&arg.value)).map(|arg| arg.span);
+            // An invalid rule may be a password that is missing its `>`.
+            let errors = read_conf_user(line).into_iter().flat_map(|user| user.rules.errors);
+            passwords.chain(errors.map(|error| error.span)).map(|span| span.range()).collect()
+        }
+        None if may_hold_secret(&setting) => ranges(0),
+        _ => Vec::new(),
+    }
 }
 
 /// Where the user typed a password. References to one, such as `${PASSWORD}`, stay readable.
-pub(crate) fn as_written(password: &MappedText, sources: &Sources) -> Vec<Span> {
+fn as_written(password: &MappedText, sources: &Sources) -> Vec<Span> {
     let mut spans = Vec::new();
     for part in password.parts() {
         let written = sources.mapped(part.span());
@@ -83,7 +163,7 @@ fn find(text: &str) -> Vec<&str> {
             line.find(" #").map(|start| &line[start + 1..]).filter(|comment| mentions_secret(comment)),
         );
         for word in line.split(|c: char| !is_name_char(c) && c != '-').filter(|word| !word.is_empty()) {
-            let start = word.as_ptr().addr() - text.as_ptr().addr();
+            let start = range_in(text, word).start;
             let (before, after) = (&text[..start], &text[start + word.len()..]);
             let before = &before[before.ceil_char_boundary(start.saturating_sub(MAX_COMMAND_BYTES))..];
             secrets.extend(announced_by(
@@ -230,7 +310,7 @@ fn split_word(text: &str) -> (&str, &str) {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_diagnostic::{MASK, Redaction};
+    use cachewright_diagnostic::MASK;
 
     use super::*;
 
@@ -255,8 +335,8 @@ mod tests {
         ] {
             let (mut sources, text) = (Sources::default(), pattern.replace('§', "a,b#1"));
             let id = sources.add("a", &text);
-            let redaction = Redaction::new(&sources, &in_source(id, &sources));
-            let shown = redaction.redact_span(&sources, Sources::span(id, 0..text.len()));
+            mark_in_file(id, &mut sources);
+            let shown = sources.quote(Sources::span(id, 0..text.len()));
             assert_eq!(shown, pattern.replace("§ §", "§").replace('§', MASK));
         }
     }

@@ -1,0 +1,116 @@
+//! Decides what is secret in other people's files when they are read, and keeps it away from the rules. Printing is
+//! not its concern: text keeps its mark, and excerpts leave marked text out.
+//!
+//! 1. [`passwords`] marks the passwords in each file, and in the configuration that a server reads. Text from an env
+//!    file or a Secret is confidential from the start.
+//! 2. Once a stack is read, [`release_public_text`] removes the marks from sizes, keywords and other [`PublicWords`].
+//! 3. Rules get [`Stack::concealed`], in which all other marked text is a stand-in such as `HIDDEN1`, so no message can
+//!    contain it. `import` and `diff` get the real stack, and ask each value for its mark.
+//!
+//! A password in the place of one needs no stand-in, because it becomes a reference before any rule sees it.
+
+pub(crate) mod passwords;
+mod pieces;
+mod public_words;
+mod stand_ins;
+
+use cachewright_diagnostic::{SourceId, Sources};
+
+use self::pieces::{Context, pieces};
+pub(crate) use self::public_words::PublicWords;
+pub(crate) use self::stand_ins::has_stand_in;
+use crate::ExistingServer;
+#[cfg(doc)]
+use crate::Stack;
+
+/// Removes the marks from what cannot be a secret. `has_confidential_input` is whether an env file, a password file or
+/// a Secret was read.
+pub(crate) fn release_public_text(
+    servers: &mut [ExistingServer],
+    sources: &mut Sources,
+    has_confidential_input: bool,
+) {
+    let mut marked = Vec::new();
+    for server in &*servers {
+        for id in config_sources(server) {
+            let text = sources.mapped_source(id);
+            if text.is_secret() {
+                marked.push((id, pieces(&text, server.kind), text));
+            }
+        }
+    }
+    // Most stacks have no other secrets than passwords, and collecting the words takes a pass over all files.
+    let has_other_secrets = marked.iter().any(|(_, pieces, text)| {
+        pieces
+            .iter()
+            .any(|piece| piece.context != Context::Kept && text.slice(piece.range.clone()).is_secret())
+    });
+    if !has_confidential_input && !has_other_secrets {
+        return;
+    }
+
+    let words = PublicWords::collect(sources, has_confidential_input);
+    for (id, pieces, text) in marked {
+        // What is between the pieces is syntax, such as spaces and quotes.
+        let (mut public, mut start) = (Vec::new(), 0);
+        for piece in pieces.iter().filter(|piece| !words.allows(&text[piece.range.clone()], piece.context)) {
+            public.push(start..piece.range.start);
+            start = piece.range.end;
+        }
+        public.push(start..text.len());
+        sources.replace_mapped(id, &text.with_public(public));
+    }
+    for server in servers {
+        server.public_words = words.clone();
+    }
+}
+
+/// The texts that a server reads, each once.
+fn config_sources(server: &ExistingServer) -> Vec<SourceId> {
+    let mut ids: Vec<SourceId> = server.docs.iter().map(|(id, _)| *id).collect();
+    ids.extend(server.acl_file.as_ref().map(|(id, _)| *id).filter(|id| !ids.contains(id)));
+    ids
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Stack;
+
+    /// The configuration that rules see if `command` is the command of a Compose service.
+    fn concealed(image: &str, command: &str, value: &str) -> String {
+        let compose = format!("services:\n  kv:\n    image: {image}\n    command: {command}\n");
+        let stack = Stack::from_memory(&[("compose.yaml", &compose), (".env", &format!("A='{value}'\n"))]);
+        let stack = stack.concealed();
+        let options = stack.servers[0].docs.iter().map(|(id, _)| stack.sources.get(*id).text.trim());
+        options.filter(|text| !text.contains("protected-mode")).collect::<String>().replace('\n', "; ")
+    }
+
+    #[test]
+    fn only_what_may_be_a_secret_gets_a_stand_in() {
+        for (command, value, expected) in [
+            ("--maxmemory $A", "795648mb", "maxmemory 795648mb"),
+            ("--maxmemory $A", "2147483648", "maxmemory 2147483648"),
+            ("--dbfilename $A", "2147483648", "dbfilename HIDDEN1"),
+            ("--maxmemory-policy $A", "allkeys-lru", "maxmemory-policy allkeys-lru"),
+            ("--notify-keyspace-events $A", "KEx", "notify-keyspace-events KEx"),
+            ("--bind $A", "10.0.0.1 -::1", "bind 10.0.0.1 -::1"),
+            ("--replicaof $A 6379", "kv", "replicaof kv 6379"),
+            ("--dir /data/$A --logfile $A", "hunter2", "dir /data/HIDDEN1; logfile HIDDEN1"),
+            ("--hz $A", "x7$Kq!2@mZ", "hz HIDDEN1"),
+            ("--requirepas $A", "1234", "requirepas HIDDEN1"),
+            ("--user $A", "bob on %R~bob:* +@read", "user HIDDEN1 on %R~HIDDEN2 +@read"),
+            ("redis-server $A", "--maxmemroy 1gb --hunter2 1", "maxmemroy 1gb; HIDDEN1 1"),
+        ] {
+            assert_eq!(concealed("redis:7.4", command, value), expected);
+        }
+    }
+
+    #[test]
+    fn memcached_options_keep_their_syntax() {
+        let text = concealed("memcached:1.6.38", "memcached $A", "-m64 -vv -o modern,hunter2=1");
+        assert!(
+            text.contains("64") && text.contains("modern,HIDDEN1=1") && !text.contains("HIDDEN2"),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,147 @@
+//! Replaces the secret text of a stack by stand-ins.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
+use cachewright_servers::text::acl::AclFile;
+use cachewright_servers::text::conf::ConfDoc;
+
+use super::pieces::{Context, pieces, pieces_of_text};
+use super::{PublicWords, config_sources};
+use crate::{ExistingServer, Stack};
+
+/// With a number, it is valid as a file name, a host name, a user name and a command name.
+const PREFIX: &str = "HIDDEN";
+
+/// Whether text that a rule worked out would be wrong in the user's file.
+pub(crate) fn has_stand_in(text: &str) -> bool {
+    text.to_ascii_uppercase().contains(PREFIX)
+}
+
+impl Stack {
+    /// The stack that rules see. Equal text gets the same stand-in, so they can still compare servers, paths and users.
+    /// Its servers and real files are those of this stack, in the same order.
+    pub(crate) fn concealed(&self) -> Stack {
+        let (mut stack, mut stand_ins) = (self.clone(), StandIns::default());
+        for server in &mut stack.servers {
+            for id in config_sources(server) {
+                // Readers may copy a server, and the copies share their sources. So this starts from the real text.
+                let text = self.sources.mapped_source(id);
+                let replacements = stand_ins.replacements(&text, server);
+                if !replacements.is_empty() {
+                    replace(server, id, &text, &replacements, &mut stack.sources);
+                }
+            }
+            stand_ins.conceal_surroundings(server);
+        }
+        stack
+    }
+}
+
+struct Replacement {
+    range: Range<usize>,
+    text: MappedText,
+}
+
+/// The number of each stand-in, by its real text in lower case: servers ignore the case of most names.
+#[derive(Default)]
+struct StandIns(BTreeMap<String, usize>);
+
+impl StandIns {
+    fn get(&mut self, real: &str) -> String {
+        let next = self.0.len() + 1;
+        format!("{PREFIX}{}", self.0.entry(real.to_lowercase()).or_insert(next))
+    }
+
+    /// In order, and without overlaps.
+    fn replacements(&mut self, text: &MappedText, server: &ExistingServer) -> Vec<Replacement> {
+        let mut replacements = Vec::new();
+        if text.is_secret() {
+            for piece in pieces(text, server.kind).into_iter().filter(|piece| piece.context != Context::Kept)
+            {
+                let real = text.slice(piece.range.clone());
+                if real.is_secret() {
+                    let text = MappedText::derived(self.get(&real), real.span());
+                    replacements.push(Replacement { range: piece.range, text });
+                }
+            }
+        }
+        let mut start = 0;
+        for part in text.parts() {
+            if part.has(Provenance::Unknown) && !server.public_words.allows_variable(&part) {
+                let text = MappedText::unknown(&self.get(&part), part.span());
+                replacements.push(Replacement { range: start..start + part.len(), text });
+            }
+            start += part.len();
+        }
+        replacements.sort_by_key(|replacement| replacement.range.start);
+        replacements
+    }
+
+    /// The names and paths of its container, which have no source map.
+    fn conceal_surroundings(&mut self, server: &mut ExistingServer) {
+        let words = &server.public_words;
+        for address in &mut server.addresses {
+            *address = self.conceal_text(address, words);
+        }
+        let Some(runtime) = &mut server.runtime else { return };
+        for name in runtime.unused_variables.iter_mut().filter(|name| !words.allows_variable(&name.value)) {
+            name.value = self.get(&name.value);
+        }
+        let mut paths: Vec<&mut PathBuf> = runtime.mounts.iter_mut().map(|mount| &mut mount.path).collect();
+        paths.extend(&mut runtime.working_dir);
+        paths.extend(runtime.config_file.iter_mut().map(|file| &mut file.value));
+        paths.extend(runtime.unused_config_files.iter_mut().map(|file| &mut file.value));
+        paths.extend(runtime.missing_dirs.iter_mut().map(|(_, dir)| dir));
+        for path in paths {
+            *path = self.conceal_text(&path.to_string_lossy(), words).into();
+        }
+    }
+
+    fn conceal_text(&mut self, text: &str, words: &PublicWords) -> String {
+        let (mut concealed, mut start) = (String::new(), 0);
+        for piece in pieces_of_text(text).filter(|piece| !words.allows_text(&text[piece.clone()])) {
+            concealed.push_str(&text[start..piece.start]);
+            start = piece.end;
+            concealed.push_str(&self.get(&text[piece]));
+        }
+        concealed + &text[start..]
+    }
+}
+
+/// Changes one of a server's sources, and everything that was read from it. Its lines keep their numbers.
+fn replace(
+    server: &mut ExistingServer,
+    id: SourceId,
+    real: &MappedText,
+    replacements: &[Replacement],
+    sources: &mut Sources,
+) {
+    let (mut text, mut start) = (MappedText::default(), 0);
+    for replacement in replacements {
+        text.push(&real.slice(start..replacement.range.start));
+        text.push(&replacement.text);
+        start = replacement.range.end;
+    }
+    text.push(&real.slice(start..real.len()));
+    sources.replace_mapped(id, &text);
+
+    for (_, doc) in server.docs.iter_mut().filter(|(source, _)| *source == id) {
+        *doc = ConfDoc::parse(text.as_str());
+    }
+    if let Some((_, file)) = server.acl_file.as_mut().filter(|(source, _)| *source == id) {
+        *file = AclFile::parse(text.as_str());
+    }
+    let Some(runtime) = &mut server.runtime else { return };
+    let moved = |offset: usize| {
+        let before = replacements.iter().take_while(|replacement| replacement.range.end <= offset);
+        before.fold(offset, |offset, replacement| offset + replacement.text.len() - replacement.range.len())
+    };
+    let spans = runtime.image_directives.iter_mut().chain(&mut runtime.unexpanded_passwords);
+    for span in spans.filter(|span| span.source == id) {
+        let Range { start, end } = Span::range(*span);
+        *span = Sources::span(id, moved(start)..moved(end));
+    }
+}

@@ -1,0 +1,151 @@
+//! What is printed does not depend on a secret, and what is found does not depend on whether a value is one.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use cachewright_diagnostic::output::{PrintOptions, human, json};
+use cachewright_lint::Compiled;
+use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::import::import;
+use cachewright_scan::{ConfigKind, Stack};
+use cachewright_servers::catalog::{Engine, directives, memcached, sentinel};
+use cachewright_test_servers::corpus::Corpus;
+use cachewright_test_servers::corpus_tests;
+use cachewright_test_servers::sampling::is_sampled;
+
+use super::assert_law;
+use super::inputs::{corpus_files, existing_files, generated_specs};
+use crate::support::canary::{Canary, find_leak};
+
+const CANARY: Canary = Canary(1);
+
+fn check(stack: &Stack) -> Compiled {
+    check_stack(stack, None, EXAMPLE_DAY)
+}
+
+/// The other formats are made from the same fields as JSON.
+fn findings(compiled: &Compiled) -> String {
+    human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
+        + &json::render(&compiled.diagnostics, &compiled.sources)
+}
+
+/// A service with `$A` in its command, which `.env` sets to `value`.
+fn compose_stack(service: &str, value: &str) -> Stack {
+    let compose = format!("services:\n  kv:\n    mem_limit: 1g\n    {service}\n");
+    Stack::from_memory(&[("compose.yaml", &compose), (".env", &format!("A='{value}'\n"))])
+}
+
+/// A service for each setting of each server, with `$A` as the value.
+fn services() -> Vec<String> {
+    let mut services = Vec::new();
+    for directive in directives(Engine::Redis) {
+        services.push(format!("image: redis:8.0\n    command: --{} $A", directive.name));
+    }
+    for directive in sentinel::directives(Engine::Redis) {
+        let options = format!("--sentinel monitor m 10.0.0.1 6379 2 --sentinel {} m $A", directive.name);
+        services
+            .push(format!("image: redis:8.0\n    command: sh -c 'touch /s; redis-sentinel /s {options}'"));
+    }
+    for option in memcached::options() {
+        services.push(format!("image: memcached:1.6.38\n    command: memcached -o {}=$A", option.name));
+    }
+    services
+}
+
+/// This also rules out that a message shows a part of a secret, its length, or something computed from it.
+#[test]
+fn another_secret_gives_the_same_output() {
+    let printed = |service: &str, value: &str| {
+        let stack = compose_stack(service, value);
+        let spec = import("shop", &stack, None, EXAMPLE_DAY).unwrap().text;
+        findings(&check(&stack)) + &spec
+    };
+    for (_, service) in services().iter().enumerate().filter(|(number, _)| is_sampled(*number, 8, 0)) {
+        let (one, other) = (printed(service, &CANARY.marker()), printed(service, "xq9-zzt"));
+        assert_eq!(find_leak(one.as_bytes(), &[CANARY]), None, "{service}\n{one}");
+        assert_eq!(one, other, "{service}");
+    }
+}
+
+#[test]
+fn a_size_or_keyword_from_an_env_file_reads_as_if_it_were_written_out() {
+    let titles = |stack: &Stack| -> Vec<String> {
+        check(stack).diagnostics.iter().map(|finding| finding.title.clone()).collect()
+    };
+    for (command, value) in [
+        ("--maxmemory $A", "2gb"),
+        ("--maxmemory $A", "1.5gb"),
+        ("--maxmemory $A", "2147483648"),
+        ("--appendonly yes --appendfsync $A", "always"),
+        ("--hz $A", "9999"),
+        ("--port $A", "77777"),
+        ("redis-server $A", "--maxmemroy 1gb --tcp-keepalive 0"),
+    ] {
+        let service = |command: &str| format!("image: redis:7.4\n    command: {command}");
+        let written_out = titles(&compose_stack(&service(&command.replace("$A", value)), ""));
+        assert!(!written_out.is_empty(), "{command}");
+        assert_eq!(titles(&compose_stack(&service(command), value)), written_out);
+    }
+}
+
+/// The rules that fire for a pod whose configuration file is in an object of this kind.
+fn rules_in_pod(kind: &str, config: &str) -> BTreeSet<&'static str> {
+    let (volume, field) = match kind {
+        "Secret" => ("secret: {secretName: c}", "stringData"),
+        _ => ("configMap: {name: c}", "data"),
+    };
+    let manifests = format!(
+        "apiVersion: v1\nkind: Pod\nmetadata: {{name: kv}}\nspec:\n  volumes: [{{name: c, {volume}}}]\n  \
+         containers: [{{name: kv, image: 'redis:7.0', args: [/c/file], volumeMounts: [{{name: c, mountPath: /c}}]}}]\n\
+         ---\napiVersion: v1\nkind: {kind}\nmetadata: {{name: c}}\n{field}:\n  file: {}\n",
+        serde_json::Value::from(config)
+    );
+    let checked = check(&Stack::from_memory(&[("pod.yaml", &manifests)]));
+    checked.diagnostics.iter().map(|finding| finding.rule.name).collect()
+}
+
+fn configuration_in_a_secret_has_the_same_findings(corpus: &Corpus) {
+    let mut inputs = existing_files();
+    let public = corpus_files(corpus, &["redis"]).into_iter().enumerate();
+    inputs.extend(public.filter(|(number, _)| is_sampled(*number, 4, 0)).map(|(_, input)| input));
+    assert_law(&inputs, &[], |input| {
+        let Ok(text) = fs::read_to_string(&input.path) else { return Vec::new() };
+        if ConfigKind::detect(Path::new(&input.name), &text) != Some(ConfigKind::Server) {
+            return Vec::new();
+        }
+        // Comments can silence a rule only where we may read them, and they take most of the time.
+        let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+        let config = lines.join("\n") + "\n";
+        let (open, secret) = (rules_in_pod("ConfigMap", &config), rules_in_pod("Secret", &config));
+        if open == secret {
+            Vec::new()
+        } else {
+            vec![format!("in a ConfigMap {open:?}, in a Secret {secret:?}")]
+        }
+    });
+}
+
+corpus_tests!(configuration_in_a_secret_has_the_same_findings);
+
+/// The strings of a spec are quoted by many messages, and none of them looks for passwords.
+#[test]
+fn a_password_in_any_string_of_a_spec_is_not_shown() {
+    let specs = generated_specs().into_iter().enumerate().filter(|(number, _)| is_sampled(*number, 16, 0));
+    let specs: Vec<_> = specs.map(|(_, input)| input).collect();
+    assert_law(&specs, &[], |input| {
+        let text = fs::read_to_string(&input.path).unwrap();
+        let quotes: Vec<usize> = text.match_indices('"').map(|(index, _)| index).collect();
+        let mut leaks = Vec::new();
+        for (number, pair) in quotes.chunks_exact(2).enumerate() {
+            let prefix = ["requirepass ", "on >"][number % 2];
+            let spec = format!("{}{prefix}{}{}", &text[..=pair[0]], CANARY.marker(), &text[pair[1]..]);
+            let output = findings(&compile_example(&spec, &[]));
+            if find_leak(output.as_bytes(), &[CANARY]).is_some() {
+                leaks.push(output);
+            }
+        }
+        leaks
+    });
+}
