@@ -13,7 +13,7 @@ mod runtime;
 pub mod sides;
 mod upgrade;
 
-use cachewright_diagnostic::{Diagnostics, Level, Sources, Span, builtin};
+use cachewright_diagnostic::{Diagnostics, Level, Sources, builtin};
 use cachewright_live::NodeState;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Checked, Model, Secret, SecretSource, SettingValue};

@@ -198,7 +198,7 @@ impl<'a> DiagnosticPrinter<'a> {
         let annotations = marks
             .iter()
             .zip(excerpt.marks)
-            .map(|(mark, range)| mark.kind.span(range).label(mark.label.map(|label| sanitize_line(label))));
+            .map(|(mark, range)| mark.kind.span(range).label(mark.label.map(sanitize_line)));
         Snippet::source(excerpt.text)
             .line_start(excerpt.first_line)
             .path(headers.add(escape_controls_inline(&location).into_owned()))

@@ -85,7 +85,8 @@ fn remove_from_value(node: &mut RawNode, misplaced: &mut Vec<Span>) {
             }
         }
         RawValue::Text(text) => {
-            if cut_at_password(text) {
+            let had_password = cut_at_password(text);
+            if had_password {
                 misplaced.push(node.span);
             }
         }

@@ -12,9 +12,9 @@ use cachewright_model::spec::secrets::{
 };
 use cachewright_servers::catalog::secret_setting_names;
 use cachewright_servers::text::acl::{AclRule, read_conf_user};
-use cachewright_servers::text::code_lines;
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 use cachewright_servers::text::shell::is_name_char;
+use cachewright_servers::text::{ByteRange, code_lines};
 
 use super::pieces::range_in;
 use crate::ExistingServer;
@@ -102,7 +102,7 @@ fn possible_passwords(line: &ConfDirective) -> Vec<Range<usize>> {
             let passwords = line.args.iter().filter(|arg| is_acl_password(&arg.value)).map(|arg| arg.span);
             // An invalid rule may be a password that is missing its `>`.
             let errors = read_conf_user(line).into_iter().flat_map(|user| user.rules.errors);
-            passwords.chain(errors.map(|error| error.span)).map(|span| span.range()).collect()
+            passwords.chain(errors.map(|error| error.span)).map(ByteRange::range).collect()
         }
         None if may_hold_secret(&setting) => ranges(0),
         _ => Vec::new(),

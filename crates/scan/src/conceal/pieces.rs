@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use cachewright_diagnostic::{MappedText, Provenance};
 use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_servers::catalog::memcached::OptionFacts;
 use cachewright_servers::catalog::{Engine, SpecialSyntax, ValueKind, directive, memcached, sentinel};
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc, ConfLineKind};
 
@@ -142,7 +143,7 @@ fn short_flags_length(word: &str) -> usize {
     let mut length = 1;
     for option in letters.chars().map_while(memcached::option_by_short_flag) {
         length += 1;
-        if option.revisions.last().is_some_and(|facts| facts.takes_value()) {
+        if option.revisions.last().is_some_and(OptionFacts::takes_value) {
             break;
         }
     }

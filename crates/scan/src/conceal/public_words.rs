@@ -111,7 +111,7 @@ static KEYWORDS: LazyLock<BTreeSet<&'static str>> = LazyLock::new(|| {
     for engine in [Engine::Redis, Engine::Valkey] {
         for directive in directives(engine) {
             names.push(directive.name);
-            for facts in directive.revisions.iter() {
+            for facts in directive.revisions {
                 if let ValueKind::Enum(keywords) | ValueKind::Flags(keywords) = facts.kind {
                     names.extend(keywords.iter().map(|keyword| keyword.word));
                 }
@@ -124,7 +124,7 @@ static KEYWORDS: LazyLock<BTreeSet<&'static str>> = LazyLock::new(|| {
     }
     for option in memcached::options() {
         names.push(option.name);
-        for facts in option.revisions.iter() {
+        for facts in option.revisions {
             if let OptionValue::Word(keywords) = facts.value {
                 names.extend(keywords);
             }
