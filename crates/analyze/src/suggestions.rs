@@ -48,8 +48,15 @@ fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today
         (name, None, SettingValue::Lines(vec![vec![argument]]))
     };
     let origin = Origin::Deployment(group.span);
-    let setting =
-        Setting { name: name.to_owned(), directive, value, origin, value_span: None, overridden: Vec::new() };
+    let setting = Setting {
+        name: name.to_owned(),
+        directive,
+        value,
+        origin,
+        value_span: None,
+        line_spans: Vec::new(),
+        overridden: Vec::new(),
+    };
     let mut changed = model.clone();
     let same = changed.deployments.iter_mut().filter(|other| other.owner() == deployment.owner());
     for node in same.flat_map(|deployment| &mut deployment.nodes) {

@@ -59,7 +59,7 @@ pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentica
         }
         // Without `users` in the spec, the default user is derived, and its password is what the spec sets.
         let span = match user.passwords.first() {
-            Some(password) if deployment.spec.users.is_empty() => password.span,
+            Some(password) if !deployment.declares_users() => password.span,
             _ => user.name.span,
         };
         return Authentication::Required(span);

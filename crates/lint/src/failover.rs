@@ -6,7 +6,6 @@ use std::fmt;
 use cachewright_diagnostic::{Span, Suggestion};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::spec::Survives;
-use cachewright_model::spec::raw::RawValue;
 use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Node, Topology};
 
 use super::nodes::{matching_nodes, sentinel_set};
@@ -197,22 +196,14 @@ pub(super) fn sentinel_hosts_span(set: &Deployment) -> Span {
 
 /// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
 /// as `30s` are already reported.
-pub(super) fn numeric_sentinel_setting(
-    deployment: &Deployment,
-    monitor: &Monitor,
-    name: &str,
-) -> Option<(i64, Span)> {
+pub(super) fn numeric_sentinel_setting(monitor: &Monitor, name: &str) -> Option<(i64, Span)> {
     let setting = monitor.settings.get(name)?;
     let number = setting.first_arg()?.parse().ok()?;
-    let span = setting.origin.span()?;
-    // The setting has the number that Sentinel would read, which may not be what the spec says.
-    let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
-    let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
-        RawValue::Integer(written) => *written == number,
-        RawValue::Text(written) => written.parse() == Ok(number),
-        _ => false,
-    };
-    is_exact.then_some((number, span))
+    // The setting has the number that Sentinel would read, which may not be what is written.
+    if monitor.misread_settings.contains(name) {
+        return None;
+    }
+    Some((number, setting.origin.span()?))
 }
 
 /// Suggests a Sentinel setting for a monitored primary.

@@ -139,7 +139,5 @@ pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
 
 /// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.
 pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m Deployment> {
-    let set = model.sentinel_set(name)?;
-    let hosts = set.spec.hosts.as_ref()?;
-    (set.nodes.len() == hosts.value.len()).then_some(set)
+    model.sentinel_set(name).filter(|set| set.all_nodes_resolved)
 }

@@ -56,6 +56,8 @@
 //! 3. `lower/config.rs` merges profiles, deployment and node.
 //! 4. `lower/derived/` adds what follows from hosts, topology and users.
 //!
+//! An existing server has no spec. [`lower_server`] builds its model from its own lines, with the parsers of step 2.
+//!
 //! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
 //!
@@ -112,7 +114,10 @@ pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, Set
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};
 pub use self::knowledge::Knowledge;
 pub use self::library::{Library, LibraryData};
-pub use self::lower::{lower, lower_layers, node_type, service_version};
+pub use self::lower::{
+    ReferencePassword, ServerInput, WrittenOption, lower, lower_layers, lower_server, node_type,
+    service_version,
+};
 pub use self::managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property};
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;

@@ -52,6 +52,8 @@ pub struct Setting {
     pub origin: Origin,
     /// `None` for derived values.
     pub value_span: Option<Span>,
+    /// The span of each line or list item that the value is made of. Empty if it is not written as such.
+    pub line_spans: Vec<Span>,
     /// The origins of the values that it overrides, highest precedence first.
     pub overridden: Vec<Origin>,
 }

@@ -49,6 +49,25 @@ pub struct Model {
 }
 
 impl Model {
+    /// A model without hosts or deployments, for servers that have no spec.
+    pub(crate) fn new(name: String, span: Span) -> Self {
+        Model {
+            knowledge: super::Knowledge::default(),
+            runtime: None,
+            peers: super::peers::Peers::default(),
+            name,
+            namespace: None,
+            hosts: Vec::new(),
+            deployments: Vec::new(),
+            keyspaces: Vec::new(),
+            templates: CustomTemplates::default(),
+            monitoring: false,
+            mcp: None,
+            lints: NameMap::default(),
+            span,
+        }
+    }
+
     pub fn host(&self, id: HostId) -> &Host {
         &self.hosts[id.0]
     }
@@ -447,6 +466,11 @@ impl Deployment {
         }
     }
 
+    /// Whether it has users besides the derived ones.
+    pub fn declares_users(&self) -> bool {
+        self.users.iter().any(|user| user.is_declared)
+    }
+
     pub fn user(&self, name: &str) -> Option<&User> {
         self.users.iter().find(|user| user.name.value == name)
     }
@@ -528,6 +552,8 @@ pub struct Monitor {
     pub master_name: String,
     /// Per-primary `sentinel` directives, such as `down-after-milliseconds`.
     pub settings: Settings,
+    /// The names of those that Sentinel does not read as written, such as `30s`. That is already reported.
+    pub misread_settings: BTreeSet<String>,
 }
 
 /// The number of a shard, counted from 1. It does not change when other shards are added or removed.
@@ -636,6 +662,8 @@ pub struct User {
     pub rules: Vec<Spanned<AclRule>>,
     /// Whether all rules are valid. If not, the error is already reported and the permissions are unknown.
     pub rules_valid: bool,
+    /// Whether the spec or the server's files declare it. A declared user that replicas log in as is derived too.
+    pub is_declared: bool,
     /// What it is derived from; `None` if the spec declares it.
     pub derived_from: Option<super::origin::Derivation>,
     /// Computed on first use.
@@ -654,6 +682,7 @@ impl User {
             passwords,
             rules,
             rules_valid: true,
+            is_declared: derived.is_none(),
             derived_from: derived,
             permissions: OnceLock::new(),
         }

@@ -105,6 +105,7 @@ fn setting(engine: Engine, name: &str, value: SettingValue) -> Setting {
         value,
         origin: Origin::Derived(Derivation::Topology, Span::default()),
         value_span: None,
+        line_spans: Vec::new(),
         overridden: Vec::new(),
     }
 }
@@ -166,6 +167,7 @@ fn raw_setting(name: &str, value: SettingValue) -> Setting {
         value,
         origin: Origin::Default,
         value_span: None,
+        line_spans: Vec::new(),
         overridden: Vec::new(),
     }
 }

@@ -45,7 +45,7 @@
 //! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` turns
 //!    Terraform and API responses directly into the tables of a spec.
-//! 3. [`existing`] lowers each server as a spec in memory, with tables from `to_spec`. It runs the rules on each server
+//! 3. [`existing`] builds the model of each server from its lines, with `lower_server`. It runs the rules on each server
 //!    alone, and then on those that work together.
 //!    They see stand-ins in place of secrets, which `conceal` has marked along the way.
 //! 4. `locate` moves findings and fixes to the user's files.
@@ -106,6 +106,6 @@ pub use self::server::ExistingServer;
 pub use self::to_spec::ImportedSecrets;
 pub(crate) use self::to_spec::{
     ImportedInstance, SpecDraft, as_text, assume_primary_addresses, build_skeleton, find_server,
-    read_memcached_options, same_value, set_path, set_path_with_span, single_server_spec, source_span,
+    read_memcached_options, same_value, set_path, set_path_with_span, source_span, written_options,
 };
 pub use self::unsupported::UnsupportedFormat;

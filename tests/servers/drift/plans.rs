@@ -163,6 +163,7 @@ fn try_setting(
             value: SettingValue::Value(value),
             origin: Origin::Default,
             value_span: None,
+            line_spans: Vec::new(),
             overridden: Vec::new(),
         };
         let changes = old.changes_to(&old.with_settings(std::slice::from_ref(&setting)));

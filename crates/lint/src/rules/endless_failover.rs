@@ -26,7 +26,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, span) = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
+    let (number, span) = numeric_sentinel_setting(monitor, "failover-timeout")
         .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
@@ -44,8 +44,8 @@ fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnosti
 fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, span) =
-        numeric_sentinel_setting(deployment, monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
-    let timeout = numeric_sentinel_setting(deployment, monitor, "failover-timeout")
+        numeric_sentinel_setting(monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
+    let timeout = numeric_sentinel_setting(monitor, "failover-timeout")
         .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",

@@ -18,7 +18,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
     for (deployment, monitor, _) in monitored_deployments(model) {
-        if let Some((timeout_ms, span)) = numeric_sentinel_setting(deployment, monitor, DOWN_AFTER) {
+        if let Some((timeout_ms, span)) = numeric_sentinel_setting(monitor, DOWN_AFTER) {
             let name = &deployment.name.value;
             diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(timeout_ms), Some(monitor), span));
         }

@@ -40,7 +40,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
     // password, so that password does take effect.
     let inherits_password = user.derived_from.is_some()
-        && deployment.spec.users.is_empty()
+        && !deployment.declares_users()
         && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
     if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
@@ -48,7 +48,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
     let (label, help) = if user.derived_from.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `passwords`")
-    } else if deployment.spec.users.is_empty() {
+    } else if !deployment.declares_users() {
         (
             "the ACL file follows from this and is the same for all nodes",
             "set it for the whole deployment, or remove it",

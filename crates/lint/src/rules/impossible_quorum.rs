@@ -15,7 +15,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         };
         let sentinels = sentinel_count(sentinel_set);
-        if sentinel_set.spec.hosts.is_none() || is_quorum_reachable(monitor, sentinel_set) {
+        // A spec lists all sentinels, even if the host of one is undefined.
+        let is_count_known = sentinel_set.all_nodes_resolved || sentinel_set.spec.hosts.is_some();
+        if !is_count_known || is_quorum_reachable(monitor, sentinel_set) {
             continue;
         }
         let (name, quorum) = (&deployment.name.value, monitor.quorum.value);

@@ -27,7 +27,10 @@ const TTL_COMMANDS: [&str; 10] = [
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
+        let Some(users) = deployment.users.iter().find(|user| user.is_declared).map(|user| user.name.span)
+        else {
+            continue;
+        };
         if may_set_ttl(deployment) {
             continue;
         }

@@ -77,8 +77,8 @@ fn auth_help(deployment: &Deployment) -> &'static str {
 
 /// Why protected mode does not help: the span, a label for it, and a note.
 fn why_unprotected(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
-    if deployment.spec.users.declares(DEFAULT_USER)
-        && let Some(user) = default_user(deployment)
+    if let Some(user) = default_user(deployment)
+        && user.is_declared
     {
         return (
             user.name.span,

@@ -179,7 +179,7 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
     if !permissions.enabled {
         let title = format!("{subject} in as `{name}`, which is disabled");
         let enable = if help.is_some() { "remove `enabled = false` of" } else { "add `on` to the rules of" };
-        let declared = deployment.spec.users.get(name).and_then(|spec| Some(spec.value.enabled?.span));
+        let declared = user.rules.first().filter(|rule| rule.value == AclRule::Off).map(|rule| rule.span);
         return Some(
             diagnostic(title, declared.unwrap_or(user.name.span), "it is disabled here")
                 .help(format!("{enable} `{name}`, or let them log in as another user"))

@@ -24,10 +24,10 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     // `undone-rule` reports permissions that a later rule revokes.
     let undone = (0..user.rules.len()).any(|index| cancelling_rule(deployment, user, index).is_some());
-    let spec = deployment.spec.users.get(name)?;
+
     let diagnostic =
         |span: Span, title: String| Diagnostic::new(RULE, span, title).owned_by(&deployment.name);
-    if undone {
+    if undone || !user.is_declared {
         return None;
     }
     if !permissions.enabled {
@@ -48,7 +48,12 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
-    let span = spec.rules.as_ref().map_or(user.name.span, |rules| rules.span);
+    let span = deployment
+        .spec
+        .users
+        .get(name)
+        .and_then(|spec| spec.rules.as_ref())
+        .map_or(user.name.span, |rules| rules.span);
     if permissions.all_selectors().all(AclSelector::has_no_commands) {
         return Some(
             diagnostic(span, format!("`{name}` cannot run any command"))

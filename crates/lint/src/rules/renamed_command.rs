@@ -8,7 +8,7 @@ use crate::rule;
 rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings & Users);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !deployment.spec.users.is_empty()) {
+    for deployment in model.servers().filter(|deployment| deployment.declares_users()) {
         let mut nodes = deployment.nodes.iter();
         let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
         let Some(span) = setting.and_then(|setting| setting.origin.span()) else { continue };

@@ -2,7 +2,6 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::spec::raw::RawValue;
 use cachewright_model::{Deployment, EffectiveConfig, Model, Monitor, Setting, SettingValue, Topology};
 use cachewright_servers::value::Value;
 
@@ -194,7 +193,7 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         LinkKind::Voting { .. } => false,
     };
     let (command, new_name) = renamed(&link.server.config()).into_iter().find(is_hidden)?;
-    let span = rename_span(&link.server.deployment, &command).or(link.server.config().span(SETTING))?;
+    let span = rename_span(&link.server.config(), &command).or(link.server.config().span(SETTING))?;
     let title = format!(
         "`{SETTING}` hides `{command}` of `{}` from `{}`",
         link.server.name.value, link.client.name.value
@@ -215,14 +214,14 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
 }
 
 /// The line that renames a command, if there are several `rename-command` lines.
-fn rename_span(deployment: &Deployment, command: &str) -> Option<Span> {
-    let entry = deployment.spec.config.as_ref()?.entries.iter().find(|entry| entry.name.value == SETTING)?;
-    let RawValue::List(lines) = &entry.value.value else { return None };
-    let renames = |text: &str| text.split(' ').next().is_some_and(|old| old.eq_ignore_ascii_case(command));
-    lines
-        .iter()
-        .find(|line| matches!(&line.value, RawValue::Text(text) if renames(text)))
-        .map(|line| line.span)
+fn rename_span(server: &EffectiveConfig<'_>, command: &str) -> Option<Span> {
+    let setting = server.setting(SETTING).filter(|setting| setting.line_spans.len() > 1)?;
+    let SettingValue::Values(lines) = &setting.value else { return None };
+    let renames = |line: &Value| match line {
+        Value::Args(args) => args.first().is_some_and(|old| old.eq_ignore_ascii_case(command.as_bytes())),
+        _ => false,
+    };
+    setting.line_spans.get(lines.iter().position(renames)?).copied()
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_deployment(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
     const SERVE_STALE: &str = "replica-serve-stale-data";
-    let (syncs, span) = numeric_sentinel_setting(deployment, monitor, "parallel-syncs")?;
+    let (syncs, span) = numeric_sentinel_setting(monitor, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);

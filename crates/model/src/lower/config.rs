@@ -8,7 +8,7 @@ use cachewright_servers::catalog::Target;
 use cachewright_servers::catalog::sentinel::SentinelScope;
 
 use super::resolve::{self, ResolvedName};
-use super::setting;
+use super::setting::{self, ParsedEntry, RawSetting};
 use crate::origin::Origin;
 use crate::settings::{Setting, SettingValue, Settings};
 use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
@@ -101,11 +101,56 @@ pub(super) struct MergedConfig {
     pub(super) forced_settings: Vec<String>,
     /// Names with invalid values.
     pub(super) invalid_settings: BTreeSet<String>,
-    /// Options whose value memcached misinterprets. They are still checked for conflicts with other options.
+    /// Settings whose value memcached or Sentinel misinterprets. They are still checked for conflicts with other options.
     pub(super) misread_options: BTreeMap<String, Span>,
 }
 
 impl MergedConfig {
+    /// Adds a setting, or marks it as invalid if `parsed` is `None`. `overridden_spans` are the places that set it before, oldest
+    /// first.
+    pub(super) fn add(
+        &mut self,
+        parent: Option<&Settings>,
+        level: ConfigLevel,
+        raw: &RawSetting<'_>,
+        overridden_spans: &[Span],
+        resolved: &ResolvedName,
+        parsed: Option<ParsedEntry>,
+    ) {
+        let name = resolved.name().to_owned();
+        let Some(parsed) = parsed else {
+            self.invalid_settings.insert(name);
+            return;
+        };
+        let removed = self.settings.remove(&name);
+        let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
+        // Highest precedence first: lower layers of the same table, then earlier tables.
+        let layers = overridden_spans.iter().rev().map(|span| level.origin(*span));
+        let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
+        if parsed.is_suspect {
+            self.invalid_settings.insert(name.clone());
+        }
+        self.forced_settings.retain(|other| *other != name);
+        if parsed.is_override {
+            self.forced_settings.push(name.clone());
+        }
+        self.misread_options.remove(&name);
+        self.misread_options.extend(parsed.misread_span.map(|span| (name.clone(), span)));
+        // A memcached flag set to `false` is left off the command line.
+        if parsed.value == SettingValue::Lines(Vec::new()) {
+            return;
+        }
+        self.settings.set(Setting {
+            name,
+            directive: resolved.directive(),
+            value: parsed.value,
+            origin: level.origin(raw.name.span),
+            value_span: Some(raw.span),
+            line_spans: raw.line_spans.to_vec(),
+            overridden,
+        });
+    }
+
     pub(super) fn requirepass(&self) -> Option<Spanned<SecretRef>> {
         let setting = self.settings.get("requirepass")?;
         Some(Spanned::new(setting.secret()?.clone(), setting.value_span?))
@@ -156,50 +201,17 @@ pub(super) fn merge_config(
             merged.invalid_settings.insert(resolved.name().to_owned());
             continue;
         }
-        merge_entry(merged, parent, level, entry, &resolved, context, diagnostics);
+        let (line_spans, texts) = setting::items_and_texts(entry);
+        let raw = RawSetting {
+            name: &entry.name,
+            span: entry.value.span,
+            line_spans: &line_spans,
+            texts: &texts,
+            context,
+        };
+        let parsed = setting::parse_entry(entry, &raw, &resolved, diagnostics);
+        merged.add(parent, level, &raw, &entry.overridden_spans, &resolved, parsed);
     }
-}
-
-fn merge_entry(
-    merged: &mut MergedConfig,
-    parent: Option<&Settings>,
-    level: ConfigLevel,
-    entry: &ConfigEntry,
-    resolved: &ResolvedName,
-    context: ConfigContext<'_>,
-    diagnostics: &mut Diagnostics,
-) {
-    let name = resolved.name().to_owned();
-    let Some(parsed) = setting::parse_entry(entry, resolved, context, diagnostics) else {
-        merged.invalid_settings.insert(name);
-        return;
-    };
-    let removed = merged.settings.remove(&name);
-    let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
-    // Highest precedence first: lower layers of the same table, then earlier tables.
-    let layers = entry.overridden_spans.iter().rev().map(|span| level.origin(*span));
-    let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
-    if parsed.is_suspect {
-        merged.invalid_settings.insert(name.clone());
-    }
-    merged.forced_settings.retain(|other| *other != name);
-    if parsed.is_override {
-        merged.forced_settings.push(name.clone());
-    }
-    merged.misread_options.remove(&name);
-    merged.misread_options.extend(parsed.misread_span.map(|span| (name.clone(), span)));
-    // A memcached flag set to `false` is left off the command line.
-    if parsed.value == SettingValue::Lines(Vec::new()) {
-        return;
-    }
-    merged.settings.set(Setting {
-        name,
-        directive: resolved.directive(),
-        value: parsed.value,
-        origin: level.origin(entry.name.span),
-        value_span: Some(entry.value.span),
-        overridden,
-    });
 }
 
 fn alias_conflict(entry: &ConfigEntry, other: &ConfigEntry, context: ConfigContext<'_>) -> Diagnostic {

@@ -168,6 +168,7 @@ impl Translation<'_> {
                 )?),
                 origin: Origin::Derived(Derivation::Platform, span),
                 value_span: None,
+                line_spans: Vec::new(),
                 overridden: Vec::new(),
             })
         });

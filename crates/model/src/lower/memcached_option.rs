@@ -85,7 +85,7 @@ pub(super) fn lines(
         matches!(value_kind(option), Some(OptionValue::Switch | OptionValue::Ignored { takes_value: false }));
     for text in arguments(raw, option, written, diagnostics)? {
         let validation = validate_option(option, text.as_deref(), raw.context.target);
-        let span = raw.node.span;
+        let span = raw.span;
         if raw.report_rejection(&validation, span, None, diagnostics) {
             return None;
         }

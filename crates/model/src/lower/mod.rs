@@ -6,6 +6,7 @@ mod cluster;
 mod config;
 mod derived;
 mod directive;
+mod existing;
 mod facts;
 mod hosts;
 mod keyspaces;
@@ -28,6 +29,7 @@ mod user_line;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin, closest_match};
 
 use self::derived::DerivedCache;
+pub use self::existing::{ReferencePassword, ServerInput, WrittenOption, lower_server};
 use self::facts::LearnedCatalogs;
 pub use self::managed::{node_type, service_version};
 use self::profiles::ProfileCache;
@@ -128,7 +130,7 @@ struct Lowering<'a> {
     diagnostics: &'a mut Diagnostics,
     /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
     has_parse_errors: bool,
-    /// The spec was built from an existing server's configuration, so nothing is derived.
+    /// The spec describes an existing cache of a managed service.
     is_imported: bool,
     root: &'a RawTable,
     facts: LearnedCatalogs,

@@ -99,9 +99,9 @@ fn deployment(
     let mut derived_settings =
         derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
     derived_settings.extend(derived::container_defaults(&explicit, spec, topology.value));
-    derived_settings.retain(|setting| {
-        if platform.is_managed() { derived::is_managed_setting(setting) } else { !lowering.is_imported }
-    });
+    if platform.is_managed() {
+        derived_settings.retain(derived::is_managed_setting);
+    }
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
     let node_context = NodeContext {
@@ -354,7 +354,13 @@ fn lower_monitor(
     let table = require_key(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
     let set = table.sentinel_set.clone()?;
     let master_name = table.master_name.as_ref().unwrap_or(name).value.clone();
-    Some(Monitor { sentinel_set: set, quorum: table.quorum?, master_name, settings: Settings::default() })
+    Some(Monitor {
+        sentinel_set: set,
+        quorum: table.quorum?,
+        master_name,
+        settings: Settings::default(),
+        misread_settings: BTreeSet::new(),
+    })
 }
 
 /// What the nodes of one deployment share while they are lowered.
@@ -415,8 +421,8 @@ fn node(
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
 
     let mut merged = node_explicit.clone();
-    // An existing server has the settings that were read, and a managed service chooses its own ports and paths.
-    if !lowering.is_imported && !host.platform.is_managed() {
+    // A managed service chooses its own ports and paths.
+    if !host.platform.is_managed() {
         let mut derived_settings = derived::listen_and_dir_settings(&inputs);
         derived_settings.extend(derived::announce_and_acl_settings(&inputs, topology.value, users));
         derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);

@@ -7,9 +7,7 @@ use cachewright_servers::catalog::sentinel::{
     SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
 };
 use cachewright_servers::catalog::{SettingOwner, ValueUnit, closest_names, sentinel};
-use cachewright_servers::value::{
-    HostnamePolicy, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
-};
+use cachewright_servers::value::{HostnamePolicy, Misread, Value, check_sentinel_rewrite, validate_sentinel};
 
 use super::config::ConfigContext;
 use super::resolve::{ResolvedName, check_available, check_old_name, report_unknown};
@@ -109,20 +107,21 @@ fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Opti
     }
 }
 
-/// The arguments of each line as Sentinel parses them. Returns `None` after reporting an invalid value.
+/// The arguments of each line as Sentinel parses them, and the span of a value that it would misinterpret. Returns
+/// `None` after reporting an invalid value.
 pub(super) fn parse_lines(
     raw: &RawSetting<'_>,
     directive: &'static SentinelDirective,
     facts: &'static SentinelFacts,
-    written: &SpecValue<'_>,
+    lines: &[Vec<Vec<u8>>],
     diagnostics: &mut Diagnostics,
-) -> Option<Vec<Vec<String>>> {
-    let lines = raw.check_shape(to_sentinel_lines(facts, written), diagnostics)?;
+) -> Option<(Vec<Vec<String>>, Option<Span>)> {
     let unit = facts.args.first().and_then(|arg| match arg.kind {
         SentinelArgKind::Atoi(numeric) => Some(numeric.unit),
         _ => None,
     });
     let mut parsed_lines: Vec<Vec<String>> = Vec::new();
+    let mut misread_span = None;
     for (index, args) in lines.iter().enumerate() {
         let span = raw.line_span(index, lines.len());
         let validation = validate_sentinel(directive, args, HostnamePolicy::Resolved, raw.context.target);
@@ -139,6 +138,9 @@ pub(super) fn parse_lines(
             _ => format!("it would use {}{milliseconds}", line.join(" ")),
         };
         raw.report_misread(&validation, span, unit, Some(note), diagnostics);
+        if validation.misread().is_some() {
+            misread_span = Some(span);
+        }
 
         if let Err((index, error)) = check_sentinel_rewrite(facts, canonical, raw.context.target) {
             if raw.report_placeholder(diagnostics) {
@@ -166,7 +168,7 @@ pub(super) fn parse_lines(
         }
         parsed_lines.push(line);
     }
-    Some(parsed_lines)
+    Some((parsed_lines, misread_span))
 }
 
 /// Sentinel refuses to rename one command twice; the comparison is case-insensitive.

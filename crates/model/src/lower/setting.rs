@@ -1,5 +1,5 @@
-//! Parses the value of one `config` entry: checks its shape, secrets and placeholders, and how the target would read
-//! it.
+//! Parses the value of one setting, from a spec or from a server's own lines: checks its shape, secrets and
+//! placeholders, and how the target would read it.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin, closest_match};
 use cachewright_servers::catalog::{
@@ -7,7 +7,7 @@ use cachewright_servers::catalog::{
 };
 use cachewright_servers::value::{
     CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, combine_lines,
-    convert_to_unit, to_conf_lines, used_by_file_rules,
+    convert_to_unit, to_conf_lines, to_sentinel_lines, used_by_file_rules,
 };
 
 use super::config::{ConfigContext, ConfigScope};
@@ -35,52 +35,112 @@ pub(super) struct ParsedEntry {
     pub(super) is_override: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
     pub(super) is_suspect: bool,
-    /// The span of a value that memcached misinterprets. Follow-up diagnostics refer to it as their cause.
+    /// The span of a value that memcached or Sentinel misinterprets. Follow-up diagnostics refer to it as their cause.
     pub(super) misread_span: Option<Span>,
 }
 
-/// Parses the value of an entry. Returns `None` after reporting an invalid value.
+impl ParsedEntry {
+    pub(super) fn new(value: SettingValue) -> Self {
+        ParsedEntry { value, is_override: false, is_suspect: false, misread_span: None }
+    }
+}
+
+/// The spans of the items of an entry that is a list, and the strings in its value.
+pub(super) fn items_and_texts(entry: &ConfigEntry) -> (Vec<Span>, Vec<String>) {
+    let (node, _) = unwrap_override(entry);
+    let (spans, items) = match &node.value {
+        RawValue::List(items) => (items.iter().map(|item| item.span).collect(), items.as_slice()),
+        _ => (Vec::new(), std::slice::from_ref(node)),
+    };
+    let texts = items.iter().filter_map(|item| match &item.value {
+        RawValue::Text(text) => Some(text.clone()),
+        _ => None,
+    });
+    (spans, texts.collect())
+}
+
+/// Parses the value of an entry of a spec. Returns `None` after reporting an invalid value.
 pub(super) fn parse_entry(
     entry: &ConfigEntry,
+    raw: &RawSetting<'_>,
     resolved: &ResolvedName,
-    context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) -> Option<ParsedEntry> {
-    let (node, forced) = unwrap_override(entry);
-    let raw = RawSetting { name: &entry.name, node, context };
-    let parsed = |value| ParsedEntry { value, is_override: forced, is_suspect: false, misread_span: None };
+    let (node, is_override) = unwrap_override(entry);
+    let raw = RawSetting { span: node.span, ..*raw };
     if SecretRef::is_reference(node, resolved.is_secret()) {
-        return raw.parse_secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
+        let secret = raw.parse_secret(node, resolved, diagnostics)?;
+        return Some(ParsedEntry { is_override, ..ParsedEntry::new(SettingValue::Secret(secret)) });
     }
     let written = raw.typed_value(node, diagnostics)?;
-    if resolved.is_secret() && !matches!(&node.value, RawValue::Text(text) if text.is_empty()) {
+    if resolved.is_secret() && written != SpecValue::Text("") {
         let description = format!("the value of `{}`", entry.name.value);
         diagnostics.push(
-            literal_secret_error(Spanned::new(description.as_str(), node.span)).owned_by(context.owner),
+            literal_secret_error(Spanned::new(description.as_str(), node.span)).owned_by(raw.context.owner),
         );
         return None;
     }
-    let (value, is_suspect, misread) = match resolved {
+    Some(ParsedEntry { is_override, ..parse_value(&raw, resolved, &written, diagnostics)? })
+}
+
+/// Parses a scalar or a list. Returns `None` after reporting an invalid value.
+pub(super) fn parse_value(
+    raw: &RawSetting<'_>,
+    resolved: &ResolvedName,
+    written: &SpecValue<'_>,
+    diagnostics: &mut Diagnostics,
+) -> Option<ParsedEntry> {
+    let lines = match resolved {
         ResolvedName::Unchecked(_) => {
-            return Some(parsed(SettingValue::Lines(verbatim_args(&written, context))));
-        }
-        ResolvedName::Directive(directive, facts) => {
-            let (value, is_suspect) =
-                DirectiveParser { raw, directive, facts }.parse(&written, diagnostics)?;
-            (value, is_suspect, None)
-        }
-        ResolvedName::Sentinel(directive, facts) => {
-            let lines = sentinel_setting::parse_lines(&raw, directive, facts, &written, diagnostics)?;
-            (SettingValue::Lines(lines), false, None)
+            return Some(ParsedEntry::new(SettingValue::Lines(verbatim_args(written, raw.context))));
         }
         ResolvedName::MemcachedOption(option) => {
-            let (lines, misread) = memcached_option::lines(&raw, option, &written, diagnostics)?;
-            (SettingValue::Lines(lines), false, misread)
+            let (lines, misread_span) = memcached_option::lines(raw, option, written, diagnostics)?;
+            let is_suspect = raw.report_placeholder(diagnostics);
+            return Some(ParsedEntry {
+                is_suspect,
+                misread_span,
+                ..ParsedEntry::new(SettingValue::Lines(lines))
+            });
+        }
+        ResolvedName::Directive(directive, _) => {
+            to_conf_lines(directive, written, raw.context.target.versions.last)
+        }
+        ResolvedName::Sentinel(_, facts) => to_sentinel_lines(facts, written),
+    };
+    parse_lines(raw, resolved, &raw.check_shape(lines, diagnostics)?, diagnostics)
+}
+
+/// Parses the arguments of each line of a directive. Returns `None` after reporting an invalid value.
+pub(super) fn parse_lines(
+    raw: &RawSetting<'_>,
+    resolved: &ResolvedName,
+    lines: &[Vec<Vec<u8>>],
+    diagnostics: &mut Diagnostics,
+) -> Option<ParsedEntry> {
+    let mut parsed = match resolved {
+        ResolvedName::Directive(directive, facts) => {
+            let (value, is_suspect) =
+                DirectiveParser { raw: *raw, directive, facts }.parse(lines, diagnostics)?;
+            ParsedEntry { is_suspect, ..ParsedEntry::new(value) }
+        }
+        ResolvedName::Sentinel(directive, facts) => {
+            let (lines, misread_span) =
+                sentinel_setting::parse_lines(raw, directive, facts, lines, diagnostics)?;
+            ParsedEntry { misread_span, ..ParsedEntry::new(SettingValue::Lines(lines)) }
+        }
+        ResolvedName::Unchecked(_) | ResolvedName::MemcachedOption(_) => {
+            return Some(ParsedEntry::new(untyped(lines)));
         }
     };
     // Suppress follow-up diagnostics for a value that was probably not intended.
-    let is_suspect = raw.report_placeholder(diagnostics) || is_suspect;
-    Some(ParsedEntry { is_suspect, misread_span: misread, ..parsed(value) })
+    parsed.is_suspect |= raw.report_placeholder(diagnostics);
+    Some(parsed)
+}
+
+fn untyped(lines: &[Vec<Vec<u8>>]) -> SettingValue {
+    let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
+    SettingValue::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect())
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
@@ -105,11 +165,16 @@ fn verbatim_args(written: &SpecValue<'_>, context: ConfigContext<'_>) -> Vec<Vec
     }
 }
 
-/// A `config` entry before its value is parsed.
+/// Where and how a setting is written, for messages about its value.
 #[derive(Clone, Copy)]
 pub(super) struct RawSetting<'a> {
     pub(super) name: &'a Spanned<String>,
-    pub(super) node: &'a RawNode,
+    /// The span of the value.
+    pub(super) span: Span,
+    /// The span of each list item or line, if it has any.
+    pub(super) line_spans: &'a [Span],
+    /// The text of the value, or of each item or line, in which placeholders are looked for.
+    pub(super) texts: &'a [String],
     pub(super) context: ConfigContext<'a>,
 }
 
@@ -138,14 +203,19 @@ impl<'a> RawSetting<'a> {
         })
     }
 
-    fn parse_secret(&self, resolved: &ResolvedName, diagnostics: &mut Diagnostics) -> Option<SecretRef> {
+    fn parse_secret(
+        &self,
+        node: &RawNode,
+        resolved: &ResolvedName,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<SecretRef> {
         if resolved.is_secret() {
             let mut decoder = Decoder { diagnostics, has_missing_layer: false };
-            return SecretRef::decode(self.node, &mut decoder);
+            return SecretRef::decode(node, &mut decoder);
         }
         let title = format!("`{}` is not a secret", self.name.value);
         diagnostics.push(
-            Diagnostic::new(builtin::WRONG_TYPE, self.node.span, title)
+            Diagnostic::new(builtin::WRONG_TYPE, self.span, title)
                 .help("write the value itself")
                 .owned_by(self.context.owner),
         );
@@ -163,20 +233,17 @@ impl<'a> RawSetting<'a> {
 
     pub(super) fn shape_error(&self, problem: &str) -> Diagnostic {
         let title = format!("wrong value for `{}`: {problem}", self.name.value);
-        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).owned_by(self.context.owner)
+        Diagnostic::new(builtin::INVALID_VALUE, self.span, title).owned_by(self.context.owner)
     }
 
     /// The span of the list item that produced config line `line`, or of the whole value if items and lines do not
     /// correspond.
     pub(super) fn line_span(&self, line: usize, lines: usize) -> Span {
-        match &self.node.value {
-            RawValue::List(items) if items.len() == lines => items[line].span,
-            _ => self.node.span,
-        }
+        if self.line_spans.len() == lines { self.line_spans[line] } else { self.span }
     }
 
     fn source_text(&self) -> String {
-        self.source_text_at(self.node.span)
+        self.source_text_at(self.span)
     }
 
     /// The value, or an item of it, for messages: as written, on one line and without quotes.
@@ -188,15 +255,15 @@ impl<'a> RawSetting<'a> {
 
     /// Reports a placeholder, and returns whether there is one.
     pub(super) fn report_placeholder(&self, diagnostics: &mut Diagnostics) -> bool {
-        let Some(text) = find_placeholder(&self.node.value) else { return false };
+        let Some(text) = find_placeholder(self.texts) else { return false };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
-        let help = if self.context.sources.syntax(Some(self.node.span)) == Syntax::Spec {
+        let help = if self.context.sources.syntax(Some(self.span)) == Syntax::Spec {
             "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
         } else {
             "fill it in before the server reads the file"
         };
         diagnostics.push(
-            Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.node.span, title)
+            Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.span, title)
                 .help(help)
                 .note("the server would use the placeholder itself as the value")
                 .owned_by(self.context.owner),
@@ -233,7 +300,7 @@ impl<'a> RawSetting<'a> {
             }
             _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
         };
-        if let Some(text) = find_placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
+        if let Some(text) = find_placeholder(self.texts).or_else(|| shell_variable(self.texts)) {
             diagnostic = diagnostic.help(format!("fill in the placeholder `{text}`"));
         }
         let suggest = |diagnostic: Diagnostic, similar: &str| {
@@ -283,7 +350,7 @@ impl<'a> RawSetting<'a> {
     ) -> Option<Span> {
         let misread = validation.misread()?;
         // Placeholders have their own diagnostic.
-        if find_placeholder(&self.node.value).is_some() {
+        if find_placeholder(self.texts).is_some() {
             return None;
         }
         let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
@@ -333,22 +400,18 @@ struct DirectiveParser<'a> {
 
 impl DirectiveParser<'_> {
     /// The value, and whether the server would misinterpret it.
-    fn parse(&self, written: &SpecValue<'_>, diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
-        let RawSetting { name, node, context } = self.raw;
+    fn parse(&self, lines: &[Vec<Vec<u8>>], diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
+        let RawSetting { name, span, context, .. } = self.raw;
         let version = context.target.versions.last;
-        let lines = self.raw.check_shape(to_conf_lines(self.directive, written, version), diagnostics)?;
-        let folded = combine_lines(self.directive, &lines, context.target);
+
+        let folded = combine_lines(self.directive, lines, context.target);
         let is_unknown_enum_value = |validation: &Validation| {
             matches!(validation.rejection(), Some((_, ValueError::NotInEnum { .. })))
         };
         if context.target.is_newer_than_catalog() && folded.validations.iter().any(is_unknown_enum_value) {
-            let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
+            let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), span);
             diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
-            let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
-            return Some((
-                SettingValue::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect()),
-                true,
-            ));
+            return Some((untyped(lines), true));
         }
         let mut rejected = false;
         for (index, validation) in folded.validations.iter().enumerate() {
@@ -370,7 +433,7 @@ impl DirectiveParser<'_> {
                 let problem = |(args, span): (&Vec<Vec<u8>>, Span)| user_line::validate(args, span, context);
                 lines.iter().zip(spans).filter_map(problem).collect()
             }
-            ValueKind::Special(SpecialSyntax::RenameCommand) => self.check_renames(&lines),
+            ValueKind::Special(SpecialSyntax::RenameCommand) => self.check_renames(lines),
             _ => Vec::new(),
         };
         if !problems.is_empty() {
@@ -426,17 +489,13 @@ impl DirectiveParser<'_> {
 }
 
 /// The first `${X}`, `%x%` or `{{x}}` in a value.
-fn find_placeholder(raw: &RawValue) -> Option<String> {
-    match raw {
-        RawValue::Text(text) => placeholder_in(text).map(str::to_owned),
-        RawValue::List(items) => items.iter().find_map(|item| find_placeholder(&item.value)),
-        _ => None,
-    }
+fn find_placeholder(texts: &[String]) -> Option<String> {
+    texts.iter().find_map(|text| placeholder_in(text)).map(str::to_owned)
 }
 
 /// A value that is just `$NAME`. It may be intended if a server accepts it.
-fn shell_variable(raw: &RawValue) -> Option<String> {
-    let RawValue::Text(text) = raw else { return None };
+fn shell_variable(texts: &[String]) -> Option<String> {
+    let [text] = texts else { return None };
     let name = text.strip_prefix('$')?;
     let is_name_byte = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
     (!name.is_empty() && name.bytes().all(is_name_byte)).then(|| text.clone())
@@ -486,7 +545,7 @@ mod tests {
 
     #[test]
     fn shell_variables_are_found() {
-        let text = |text: &str| shell_variable(&RawValue::Text(text.to_owned()));
+        let text = |text: &str| shell_variable(&[text.to_owned()]);
         assert_eq!(text("$REDIS_PORT2").as_deref(), Some("$REDIS_PORT2"));
         for other in ["$", "$Port", "a$PORT", "$PORT/x", ""] {
             assert_eq!(text(other), None, "{other}");

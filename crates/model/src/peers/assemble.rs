@@ -133,12 +133,11 @@ impl Assembler<'_> {
         let monitor = set.sentinels.first().and_then(|(index, name)| peers.all[*index].monitor(name));
         if first.config().bool_equals("cluster-enabled", true) {
             deployment.topology = Topology::Cluster { shards: Vec::new() };
-        } else if let Some((monitored, monitor)) = monitor {
+        } else if let Some(monitor) = monitor {
             let sentinel_set = self.add_sentinels(set, &monitor.master_name)?;
             deployment.topology =
                 Topology::Sentinel { primary: 0, monitor: Monitor { sentinel_set, ..monitor.clone() } };
             deployment.name.value.clone_from(&monitor.master_name);
-            deployment.spec = monitored.spec.clone();
         } else if members.len() > 1 {
             deployment.topology = Topology::Replicated { primary: 0 };
         }
@@ -164,10 +163,8 @@ impl Assembler<'_> {
         let may_belong = |peer: &Peer| {
             peer.sentinel.is_some() && (peer.monitored.is_empty() || peer.monitored.contains_key(master_name))
         };
-        // Rules only count the sentinels of a set whose hosts are listed.
-        let hosts = sentinels.nodes.iter().map(|node| Spanned::new(node.id.0.clone(), node.span)).collect();
-        Arc::make_mut(&mut sentinels.spec).hosts =
-            self.peers.is_complete(set, &members, may_belong).then(|| Spanned::new(hosts, name.span));
+        // Rules only count the sentinels of a complete set.
+        sentinels.all_nodes_resolved = self.peers.is_complete(set, &members, may_belong);
         self.sentinels.push(sentinels);
         Some(name)
     }

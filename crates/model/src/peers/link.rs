@@ -130,7 +130,7 @@ impl Peers {
     fn sentinel_links(&self, set: &ReplicaSet) -> Vec<Link<'_>> {
         let sentinels = set.sentinels.iter().filter_map(|(index, name)| {
             let peer = &self.all[*index];
-            Some((peer, peer.monitor(name)?.1, peer.monitored.get(name)?))
+            Some((peer, peer.monitor(name)?, peer.monitored.get(name)?))
         });
         let mut sentinels: Vec<_> = sentinels.collect();
         sentinels.dedup_by(|a, b| std::ptr::eq(a.0, b.0));

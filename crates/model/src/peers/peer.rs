@@ -86,10 +86,10 @@ impl Peer {
     }
 
     /// How it monitors the primary with this name.
-    pub fn monitor(&self, name: &str) -> Option<(&Deployment, &Monitor)> {
+    pub fn monitor(&self, name: &str) -> Option<&Monitor> {
         let deployment = self.sentinel.as_ref()?.deployment(name)?;
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-        Some((deployment, monitor))
+        Some(monitor)
     }
 
     pub fn network(&self) -> Network {

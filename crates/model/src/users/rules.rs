@@ -1,7 +1,7 @@
 //! Reads and checks the rules of a declared user, and reports mistakes at the exact word.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
-use cachewright_servers::catalog::Modules;
+use cachewright_servers::catalog::{Modules, Target};
 use cachewright_servers::text;
 use cachewright_servers::text::acl::{AclRule, SpannedRule, read_rules};
 
@@ -23,12 +23,11 @@ pub(super) fn parse_and_validate(
 ) -> Vec<Spanned<AclRule>> {
     let mut parsed_rules: Vec<SpannedRule> = Vec::new();
     let mut source_map = RuleSourceMap::default();
-    let mut has_syntax_errors = false;
+
     for text in spec.rules.iter().flat_map(|rules| &rules.value.0) {
         let offset = source_map.add(inputs.sources, text);
         let read = read_rules(&text.value);
         for error in read.errors {
-            has_syntax_errors = true;
             let word = text.value.get(error.span.range()).unwrap_or_default();
             let title = format!("a rule of `{}` cannot be read: {}", user.value, error.kind);
             let diagnostic = Diagnostic::new(
@@ -49,9 +48,35 @@ pub(super) fn parse_and_validate(
         }
         !literal
     });
-    let mut rejected = rejected_rules(inputs, &parsed_rules);
+    let context = RuleContext {
+        target: inputs.target,
+        is_managed: inputs.platform.is_managed(),
+        all_channels_by_default: allows_all_channels_by_default(inputs),
+    };
+    keep_valid(parsed_rules, user, context, |range| source_map.spec_span(range), diagnostics)
+}
+
+/// What decides whether a server accepts a rule.
+#[derive(Clone, Copy)]
+pub(super) struct RuleContext<'a> {
+    pub(super) target: &'a Target,
+    /// Whether it runs on a managed service, which has modules built in.
+    pub(super) is_managed: bool,
+    pub(super) all_channels_by_default: bool,
+}
+
+/// Returns the rules that the server accepts, and reports the others.
+pub(super) fn keep_valid(
+    mut parsed_rules: Vec<SpannedRule>,
+    user: &str,
+    context: RuleContext<'_>,
+    to_span: impl Fn(text::ByteRange) -> Span,
+    diagnostics: &mut Diagnostics,
+) -> Vec<Spanned<AclRule>> {
+    let target = context.target;
+    let mut rejected = rejected_rules(context, &parsed_rules);
     // Modules have their own categories, and commands with a dot in their names.
-    let has_modules = inputs.target.build.modules != Modules::NONE;
+    let has_modules = target.build.modules != Modules::NONE;
     let may_be_from_module =
         |rejection: &validate::RejectedRule| match rejection.problem.unknown_kind_and_name() {
             Some(("command", name)) => name.contains('.'),
@@ -59,7 +84,7 @@ pub(super) fn parse_and_validate(
         };
     let is_from_service = |rejection: &validate::RejectedRule| {
         let name = rejection.problem.unknown_kind_and_name().map(|(_, name)| name);
-        inputs.platform.is_managed()
+        context.is_managed
             && name.is_some_and(|name| {
                 name.contains('.') || MODULE_CATEGORIES.contains(&name.trim_start_matches('@'))
             })
@@ -67,39 +92,35 @@ pub(super) fn parse_and_validate(
     rejected
         .retain(|rejection| !(has_modules && may_be_from_module(rejection) || is_from_service(rejection)));
     // A version that is newer than the catalog may have commands and categories that we do not know.
-    if inputs.target.is_newer_than_catalog() {
+    if target.is_newer_than_catalog() {
         rejected.retain(|rejection| {
             let Some((noun, name)) = rejection.problem.unknown_kind_and_name() else { return true };
-            let name = Spanned::new(name.to_owned(), source_map.spec_span(rejection.span));
-            diagnostics.push(unverified_name(noun, &name, inputs.target));
+            let name = Spanned::new(name.to_owned(), to_span(rejection.span));
+            diagnostics.push(unverified_name(noun, &name, target));
             false
         });
     }
     for rejection in &rejected {
         let title = format!(
-            "{} refuses a rule of `{}`: {}",
-            product_version(inputs.target.engine, inputs.target.versions),
-            user.value,
+            "{} refuses a rule of `{user}`: {}",
+            product_version(target.engine, target.versions),
             rejection.problem
         );
-        let mut diagnostic =
-            Diagnostic::new(builtin::INVALID_ACL, source_map.spec_span(rejection.span), title);
-        diagnostic.help.extend(rejection.problem.help(inputs.target).into_iter().map(Into::into));
+        let mut diagnostic = Diagnostic::new(builtin::INVALID_ACL, to_span(rejection.span), title);
+        diagnostic.help.extend(rejection.problem.help(target).into_iter().map(Into::into));
         diagnostic.notes.extend(rejection.problem.note().map(str::to_owned));
         diagnostics.push(diagnostic);
     }
-    if has_syntax_errors || !rejected.is_empty() {
-        // Partial permissions must not be rendered; the diagnostics prevent that anyway.
-        parsed_rules.retain(|rule| {
-            !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
-        });
-    }
-    parsed_rules.into_iter().map(|rule| Spanned::new(rule.rule, source_map.spec_span(rule.span))).collect()
+    // Partial permissions must not be rendered; the diagnostics prevent that anyway.
+    parsed_rules.retain(|rule| {
+        !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
+    });
+    parsed_rules.into_iter().map(|rule| Spanned::new(rule.rule, to_span(rule.span))).collect()
 }
 
 /// The rules that the oldest or newest target version rejects.
-fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
-    let (target, all_channels_by_default) = (inputs.target, allows_all_channels_by_default(inputs));
+fn rejected_rules(context: RuleContext<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
+    let RuleContext { target, all_channels_by_default, .. } = context;
     let first = validate::validate_rules(rules, target, target.versions.first, all_channels_by_default);
     if first.is_empty() {
         validate::validate_rules(rules, target, target.versions.last, all_channels_by_default)

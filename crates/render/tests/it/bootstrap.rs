@@ -48,6 +48,7 @@ fn insert_setting(settings: &mut Settings, engine: Engine, name: &str, value: Se
         value,
         origin: Origin::Derived(Derivation::Topology, Span::default()),
         value_span: None,
+        line_spans: Vec::new(),
         overridden: Vec::new(),
     });
 }

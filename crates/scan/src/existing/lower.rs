@@ -1,19 +1,15 @@
 //! Builds the model of one existing server.
 
-use std::sync::Arc;
-
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, builtin};
-use cachewright_model::spec::{Layers, Spec};
-use cachewright_model::{Model, Origin, Setting, SettingValue, spec};
-use cachewright_servers::catalog;
-use cachewright_servers::catalog::{Build, Engine, Feature, Modules, Release, Target};
-use cachewright_servers::value::validate_directive;
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Span, Spanned, builtin};
+use cachewright_model::{Model, NodeKind, ServerInput, lower_server};
+use cachewright_servers::catalog::{Build, Engine, Feature, Modules, Release, Target, Version};
+use cachewright_servers::text::SyntaxErrorKind;
 
 use super::server::ServerCheck;
-use crate::{ConfigKind, ImportedSecrets};
+use crate::{ConfigKind, ImportedSecrets, source_span, written_options};
 
 pub(super) struct Lowered {
-    pub model: Option<Model>,
+    pub model: Model,
     /// What is wrong with single settings.
     pub diagnostics: Diagnostics,
 }
@@ -38,29 +34,33 @@ impl ServerCheck<'_> {
 
     /// Reads the server as one of this kind. A sentinel's users are only in its model as a [`ConfigKind::Server`].
     pub(super) fn lower(&self, kind: ConfigKind, target: &Target) -> Lowered {
-        let mut secrets = ImportedSecrets::default();
-        let (root, syntax_errors) = crate::single_server_spec(self.server, kind, target, &mut secrets);
-        let layers = Layers {
-            sources: self.sources.clone(),
-            root,
-            main_file_span: Some(self.server.start_span()),
-            is_imported: true,
-            ..Layers::default()
+        let (server, start) = (self.server, self.server.start_span());
+        let mut input = ServerInput {
+            kind: NodeKind::Server,
+            name: Spanned::new(server.name(), server.declaration.span),
+            target: *target,
+            version_span: server.release.map_or(start, |release| release.span),
+            start,
+            // The lines of an ACL file are also in `acl_file`, and are read from there.
+            lines: if kind == ConfigKind::Acl { Vec::new() } else { server.lines().collect() },
+            acl_file: server.acl_file.as_ref().map(|(source, file)| (*source, file)),
+            options: Vec::new(),
         };
-        let mut diagnostics = Diagnostics::default();
-        let model = spec::decode(&layers, &mut diagnostics).map(|mut spec| {
-            set_versions(&mut spec, target);
-            let mut model = cachewright_model::lower(&spec, &layers, &mut diagnostics);
-            model.runtime.clone_from(&self.server.runtime);
-            if let ([deployment], Some(setting)) = (model.deployments.as_mut_slice(), self.replicaof(target))
-                && deployment.is_server()
-            {
-                deployment.invalid_settings.remove(&setting.name);
-                Arc::make_mut(&mut deployment.shared_settings).set(setting);
+        let mut syntax_errors = Vec::new();
+        match kind {
+            ConfigKind::Server | ConfigKind::Acl => syntax_errors = self.acl_file_errors(target),
+            ConfigKind::Sentinel => input.kind = NodeKind::Sentinel,
+            ConfigKind::Memcached => {
+                input.kind = NodeKind::Memcached;
+                (input.options, syntax_errors) = written_options(start.source, server.text());
             }
-            model
-        });
-        // The other findings are about the spec that we generated, which the user never sees.
+        }
+        let (mut secrets, mut diagnostics) = (ImportedSecrets::default(), Diagnostics::default());
+        let mut reference =
+            |password: &[u8], owner: &str, span: Span| secrets.secret_ref(password, owner, span);
+        let mut model = lower_server(&input, self.sources, &mut reference, &mut diagnostics);
+        model.runtime.clone_from(&server.runtime);
+        // The other findings are advice on how to write a setting in a spec.
         diagnostics.retain_mut(|diagnostic| {
             diagnostic.rule.applies(Facts::of(&[Fact::Lines, Fact::Settings, Fact::Version]))
         });
@@ -72,28 +72,13 @@ impl ServerCheck<'_> {
         Lowered { model, diagnostics }
     }
 
-    /// A spec cannot set `replicaof`, so lowering leaves it out.
-    fn replicaof(&self, target: &Target) -> Option<Setting> {
-        let directive = catalog::directive(target, "replicaof")?;
-        let (source, line) = self.server.last_line(&["replicaof", "slaveof"])?;
-        let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
-        Some(Setting {
-            name: directive.name.to_owned(),
-            directive: Some(directive),
-            value: SettingValue::Value(validate_directive(directive, &args, target).value()?.clone()),
-            origin: Origin::Deployment(Sources::span(source, line.span().range())),
-            value_span: None,
-            overridden: Vec::new(),
-        })
-    }
-}
-
-/// A spec has no syntax for the newest patches of a minor version.
-fn set_versions(spec: &mut Spec, target: &Target) {
-    let servers = spec.redis.iter_mut().chain(spec.valkey.iter_mut()).map(|record| &mut record.value.version);
-    let sentinels = spec.sentinels.iter_mut().map(|record| &mut record.value.version);
-    let memcached = spec.memcached.iter_mut().map(|record| &mut record.value.version);
-    for version in servers.chain(sentinels).chain(memcached).flatten() {
-        version.value = target.versions;
+    fn acl_file_errors(&self, target: &Target) -> Vec<(Span, SyntaxErrorKind)> {
+        let Some((source, file)) = &self.server.acl_file else { return Vec::new() };
+        // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).
+        let allows_comments =
+            target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
+        let errors =
+            file.errors().filter(|error| !allows_comments || error.kind != SyntaxErrorKind::AclComment);
+        errors.map(|error| (source_span(*source, error.span), error.kind)).collect()
     }
 }

@@ -1,5 +1,5 @@
-//! Checks existing servers: each one alone, as a spec in memory, and then those that work together. Reading their
-//! files is left to `readers`.
+//! Checks existing servers: each one alone, and then those that work together. Reading their files is left to
+//! `readers`.
 
 mod knowledge;
 mod lines;

@@ -73,7 +73,7 @@ impl<'s> ServerCheck<'s> {
         let Lowered { model, diagnostics } = self.lower(self.server.kind, &target);
         let mut result = ServerResult {
             choice,
-            model,
+            model: Some(model),
             known_config: None,
             known_sentinel: None,
             diagnostics,
@@ -104,7 +104,7 @@ impl<'s> ServerCheck<'s> {
         result.diagnostics.append(check(&model));
         apply_lints(&model, self.today, &mut result.diagnostics);
         if self.server.kind == ConfigKind::Sentinel {
-            let Some(as_server) = self.lower(ConfigKind::Server, target).model else { return };
+            let as_server = self.lower(ConfigKind::Server, target).model;
             // Only its users mean the same as on a server.
             let knowledge = Knowledge::of(&[Fact::Users]);
             let as_server = Model { knowledge, ..self.without_unknowns(as_server, target) };
@@ -126,8 +126,8 @@ impl<'s> ServerCheck<'s> {
             && diagnostic.span().is_some_and(|span| STOCK_LINES.contains(&self.sources.line(span)))
     }
 
-    /// Moves a finding from a generated key, which has an empty span, to the server's declaration. Returns false if it
-    /// is about the stand-in for a sentinel's primary.
+    /// Moves a finding about something that is not written, which has an empty span, to the server's declaration.
+    /// Returns false if it is about the stand-in for a sentinel's primary.
     fn anchor(&self, diagnostic: &mut Diagnostic) -> bool {
         let is_written = |span: Span| span.start < span.end;
         diagnostic.related.retain(|related| is_written(related.span));

@@ -1,6 +1,7 @@
 //! memcached's arguments: a command line, Debian's memcached.conf, or the variables of a sysconfig file.
 
-use cachewright_diagnostic::{SourceId, Span};
+use cachewright_diagnostic::{SourceId, Span, Spanned};
+use cachewright_model::WrittenOption;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
@@ -19,21 +20,39 @@ const VARIABLES: [(&str, &str); 4] =
 
 /// Returns the `config` table, and the arguments that memcached would reject.
 pub(crate) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
+    let (options, errors) = written_options(source, text);
+    let mut table = RawTable::default();
+    for WrittenOption { name, value } in options {
+        add_option(&mut table, &name, value.value, value.span, name.span);
+    }
+    (table, errors)
+}
+
+/// Returns the options in order, and the arguments that memcached would reject.
+pub(crate) fn written_options(
+    source: SourceId,
+    text: &[u8],
+) -> (Vec<WrittenOption>, Vec<(Span, SyntaxErrorKind)>) {
     let (words, mut errors) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
     let span = |location: ArgLocation| {
         words.get(location.arg_index).map_or_else(ByteRange::default, |word| word.span)
     };
-    let mut options = RawTable::default();
+    let mut options = Vec::new();
+    let mut add = |name: &str, name_span: ByteRange, value: Option<String>, value_span: ByteRange| {
+        options.push(WrittenOption {
+            name: Spanned::new(name.to_owned(), source_span(source, name_span)),
+            value: Spanned::new(value, source_span(source, value_span)),
+        });
+    };
     for item in read_argv(&values, &specs) {
         match item {
             ArgvItem::Option { spec, location, value } if spec.name == "extended" => {
                 let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
                     let text = sub.value.map(|value| value.to_string_lossy().into_owned());
-                    let span = source_span(source, span(value.1));
-                    add_option(&mut options, &sub.name.to_string_lossy(), text, span, span);
+                    add(&sub.name.to_string_lossy(), span(value.1), text, span(value.1));
                 }
             }
             ArgvItem::Option { spec, location, value } => {
@@ -43,13 +62,7 @@ pub(crate) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Spa
                     .short
                     .and_then(memcached::option_by_short_flag)
                     .map_or(spec.name, |option| option.name);
-                add_option(
-                    &mut options,
-                    name,
-                    text,
-                    source_span(source, value),
-                    source_span(source, span(location)),
-                );
+                add(name, span(location), text, value);
             }
             ArgvItem::Invalid { location, problem } => errors.push((span(location), problem)),
             ArgvItem::Operand(_) | ArgvItem::Terminator(_) => {}

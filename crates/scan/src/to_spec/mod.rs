@@ -11,7 +11,7 @@ mod pins;
 mod secrets;
 mod sentinel;
 mod server;
-mod single;
+
 mod tables;
 
 use cachewright_diagnostic::{SourceId, Span};
@@ -21,9 +21,9 @@ use cachewright_servers::text::conf::{Arg, ConfDirective};
 pub(crate) use self::addresses::{assume_primary_addresses, find_server};
 pub(crate) use self::fleet::{SpecDraft, build_skeleton};
 pub(crate) use self::instance::ImportedInstance;
-pub(crate) use self::memcached::read_options as read_memcached_options;
+pub(crate) use self::memcached::{read_options as read_memcached_options, written_options};
 pub use self::secrets::ImportedSecrets;
-pub(crate) use self::single::single_server_spec;
+
 pub(crate) use self::tables::{as_text, same_value, set_path, set_path_with_span};
 use super::{ConfigKind, ExistingServer};
 

@@ -11,6 +11,7 @@ use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
 use regex::Regex;
 
+use super::server::password_variable;
 use crate::ExistingServer;
 use crate::conceal::PublicWords;
 use crate::process::Environment;
@@ -55,13 +56,22 @@ impl ImportedSecrets {
 
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
+        let mut table = RawTable::default();
+        table.set("env", RawValue::Text(self.variable(password, name, span)), span);
+        RawNode { value: RawValue::Table(table), span }
+    }
+
+    /// Like [`Self::reference`], for a model. `owner` is the user or directive that has the password.
+    pub(crate) fn secret_ref(&mut self, password: &[u8], owner: &str, span: Span) -> SecretRef {
+        SecretRef::Env(self.variable(password, &password_variable(owner), span))
+    }
+
+    fn variable(&mut self, password: &[u8], name: &str, span: Span) -> String {
         if !self.variables.contains_key(password) {
             let variable = self.new_variable(&String::from_utf8_lossy(password), name, span);
             self.variables.insert(password.to_vec(), variable);
         }
-        let mut table = RawTable::default();
-        table.set("env", RawValue::Text(self.variables[password].name.clone()), span);
-        RawNode { value: RawValue::Table(table), span }
+        self.variables[password].name.clone()
     }
 
     fn new_variable(&self, password: &str, fallback: &str, span: Span) -> Variable {

@@ -138,7 +138,7 @@ fn auth_requirement(deployment: &Deployment) -> Option<(Span, &'static str)> {
         Some(user) if user.derived_from.is_none() => {
             "the default user is declared here, and not open to everyone"
         }
-        Some(_) if !deployment.spec.users.is_empty() => "with users declared, the default user is off",
+        Some(_) if deployment.declares_users() => "with users declared, the default user is off",
         _ => "this requires a password",
     };
     Some((span, label))

@@ -341,6 +341,7 @@ pub(super) fn setting_from_text(name: &str, value: String, derivation: Derivatio
         value: SettingValue::Lines(vec![vec![value]]),
         origin: Origin::Derived(derivation, span),
         value_span: None,
+        line_spans: Vec::new(),
         overridden: Vec::new(),
     }
 }
@@ -427,6 +428,7 @@ fn validate(
         value,
         origin: Origin::Derived(derived.derivation, derived.span),
         value_span: None,
+        line_spans: Vec::new(),
         overridden: Vec::new(),
     })
 }

@@ -20,7 +20,7 @@ use crate::settings::Setting;
 use crate::spec::MemcachedSpec;
 use crate::topology::{Deployment, Host, Node, NodeKind};
 
-const DEFAULT_PORT: u16 = 11211;
+pub(super) const DEFAULT_PORT: u16 = 11211;
 
 /// Lowers every deployment whose version is known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
@@ -79,16 +79,8 @@ fn deployment(
             }
         }
         let mut merged = explicit.clone();
-        if !lowering.is_imported {
-            for setting in derived(bare, &lowering.hosts[bare.host.0]) {
-                derived::add_setting(
-                    &mut merged,
-                    &[&explicit],
-                    setting.into(),
-                    context,
-                    lowering.diagnostics,
-                );
-            }
+        for setting in derived(bare, &lowering.hosts[bare.host.0]) {
+            derived::add_setting(&mut merged, &[&explicit], setting.into(), context, lowering.diagnostics);
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
         invalid.extend(merged.invalid_settings);

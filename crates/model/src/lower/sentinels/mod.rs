@@ -19,7 +19,7 @@ use crate::spec::{ConfigTable, SentinelsSpec};
 use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, User, sentinels_dir};
 use crate::users::sentinel_users;
 
-const DEFAULT_PORT: u16 = 26379;
+pub(super) const DEFAULT_PORT: u16 = 26379;
 
 /// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
 pub(super) fn lower_sentinel_sets(
@@ -102,9 +102,7 @@ fn lower_sentinel_set(
         merge_config(&mut explicit, None, level, &server_config, context, lowering.diagnostics);
         merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.diagnostics);
     }
-    if !lowering.is_imported {
-        enable_hostnames(lowering, &mut global, deployments, sentinel_context);
-    }
+    enable_hostnames(lowering, &mut global, deployments, sentinel_context);
 
     let observer = spec.observer.as_ref().and_then(observer);
     let users = lower_users(lowering, observer.as_ref(), spec, &explicit, context);
@@ -325,18 +323,14 @@ fn lower_sentinel(
     invalid.extend(overrides.invalid_settings.iter().cloned());
     invalid.append(&mut global_overrides.invalid_settings);
     let host = &lowering.hosts[bare.host.0];
-    if !lowering.is_imported {
-        derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
-    }
+    derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
     let data_dir = data_dir(spec, context.target, name, bare, host);
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    if !lowering.is_imported {
-        let node_explicit = overrides.clone();
-        let mut derived_settings = derived::listen_and_dir_settings(&inputs);
-        derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
-        derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
-    }
+    let node_explicit = overrides.clone();
+    let mut derived_settings = derived::listen_and_dir_settings(&inputs);
+    derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
+    derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
     let node = Node {
         id: bare.id.clone(),
         host: bare.host,
@@ -416,6 +410,7 @@ fn lower_monitor_settings(
     deployment.invalid_settings.extend(merged.invalid_settings);
     if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
         monitor.settings = merged.settings;
+        monitor.misread_settings = merged.misread_options.into_keys().collect();
     }
 }
 
