@@ -133,9 +133,7 @@ pub fn compile_layers(
         unreadable: layers.main_file_unreadable,
         ..Compiled::default()
     };
-    if !layers.is_imported {
-        silence::silence_in_spec(&mut compiled);
-    }
+    silence::silence_in_spec(&mut compiled);
     Compiled {
         diagnostics: merge_duplicates(compiled.diagnostics),
         silenced: merge_duplicates(compiled.silenced),
