@@ -5,7 +5,7 @@ use cachewright_live::{
     ConnectionDetails, Error, KeySample, KnownAddresses, ListedReplica, Monitored, NodeState, Observed,
     Reading, RequestError, SampledKey, ServerState,
 };
-use cachewright_model::{AnyNode, Deployment, Keyspace};
+use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig};
 use time::OffsetDateTime;
 
 use super::KeyUsage;
@@ -111,7 +111,7 @@ impl MeasuredNode<'_> {
         let all = match &self.last_reading.state {
             NodeState::Server(state) => vec![
                 // Managed services block CONFIG, and no permission would change that.
-                ("config|get", if self.is_managed() { None } else { state.settings.as_ref().err() }),
+                ("config|get", if self.is_managed() { None } else { state.settings_error.as_ref() }),
                 ("cluster|info", state.observed.cluster.as_ref().and_then(|view| view.health.as_ref().err())),
                 ("cluster|nodes", state.observed.cluster.as_ref().and_then(|view| view.nodes.as_ref().err())),
             ],
@@ -170,8 +170,8 @@ impl MeasuredNode<'_> {
         Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
     }
 
-    pub(super) fn setting(&self, name: &str) -> Option<&str> {
-        std::str::from_utf8(self.server()?.settings.as_ref().ok()?.get(name)?).ok()
+    pub(super) fn config(&self) -> Option<&ServerConfig> {
+        Some(&self.server()?.config)
     }
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
@@ -212,7 +212,7 @@ impl MeasuredNode<'_> {
     pub(super) fn max_clients(&self) -> Option<f64> {
         // `INFO` only reports `maxclients` since 6.2, so fall back to `CONFIG GET`.
         let reported = self.info_number("maxclients").or(self.info_number("max_connections"));
-        reported.or_else(|| self.setting("maxclients")?.parse().ok())
+        reported.or_else(|| self.config()?.number::<u32>("maxclients").map(Into::into))
     }
 
     /// The number of keys in all databases, and of those with a TTL.

@@ -18,7 +18,7 @@ impl<'a> MeasuredSet<'a> {
                 let listens = node.observed().and_then(|observed| observed.counters.integer("tcp_port"));
                 addresses.ports.extend(listens.and_then(|port| u16::try_from(port).ok()));
                 let ports =
-                    ["tls-port", "replica-announce-port"].map(|name| node.setting(name)?.parse::<u16>().ok());
+                    ["tls-port", "replica-announce-port"].map(|name| node.config()?.number::<u16>(name));
                 addresses.ports.extend(ports.into_iter().flatten().filter(|port| *port != 0));
             }
             SetMember {

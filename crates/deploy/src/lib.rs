@@ -4,20 +4,19 @@
 //! The clients for running servers are in `cachewright-live`, and the files come from `cachewright-render`.
 //! Reports are returned as text; only the binary prints.
 //!
-//! # From states to changes
+//! # From configurations to changes
 //!
-//! A [`NodeState`](cachewright_live::NodeState) is what one server reports: settings, users, roles. It comes
-//! from a running server, or from `change/expected.rs`, which predicts what a server reports after a start
-//! with its rendered files. So one comparison, in [`change`], serves two commands:
+//! A [`ServerConfig`](cachewright_model::ServerConfig) has the settings, users and modules of one server, from a
+//! spec, a file, a running server or a managed service. [`compare`](cachewright_model::compare) finds how two of
+//! them differ, and `change/config.rs` turns that into [`Change`](change::Change)s, for every command:
 //!
-//! - [`drift`] compares running servers with the model.
-//! - [`diff`] compares the predicted state of the old spec with the new model, and adds what no server
-//!   reports.
+//! - [`drift`] compares each running server with its node in the model.
+//! - [`diff`] compares each server before and after an edit, and adds what changes around it.
 //!
-//! The result is a list of [`Change`](change::Change)s. Each can have an [`Action`](change::Action): commands
-//! for the running server, a restart, or a manual step, and the [`Risk`](change::Risk). `change/group/`
-//! compares what servers share: which is the primary, which shard has which slots, what each sentinel
-//! monitors. `change/managed.rs` compares two descriptions of a cache on a managed service.
+//! A change can have a [`Hazard`](change::Hazard), which is the same on every platform, and an
+//! [`Action`](change::Action), which is its cost there: commands for the running server, a restart, or a manual
+//! step. `change/group/` compares what servers share: which is the primary, which shard has which slots, what each
+//! sentinel monitors. `change/managed.rs` adds the properties of a cache on a managed service.
 //!
 //! # From changes to steps
 //!
@@ -37,8 +36,9 @@
 //! # Where to change what
 //!
 //! - A kind of change: `Subject` in `change/types.rs`, and where it is found: `change/settings.rs`,
-//!   `change/users.rs`, `change/group/` or `diff/`. Its rule is in `change/rules.rs`.
-//! - Which changes are risky: `change/hazards.rs`.
+//!   `change/users/`, `change/group/` or `diff/`. Its rule is in `change/rules.rs`.
+//! - Which changes are risky: `change/hazards.rs`. Which need a restart: `change/cost.rs`. Their words in
+//!   reports: `change/wording.rs`.
 //! - What an edit costs on a platform: `diff/platforms.rs`, or `cost` in `change/managed.rs`.
 //! - A step: `Operation` in `plan/step.rs`, when it is due in a sibling file, what it does in
 //!   `apply/execute.rs`, and its text in `plan/report.rs`.

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_diagnostic::io_error_message;
-use cachewright_model::hidden_directives;
 use tokio::time::timeout;
 
 use super::blocking::{BlockingConnection, runtime};
@@ -28,13 +27,13 @@ pub fn detect_and_observe(
             return Ok(NodeState::Memcached(Box::new(state)));
         }
         // The first reply shows the version and the mode, which decide what the second query must ask for.
-        let first = observe_server(server, &[], false, timeouts).await?;
+        let first = observe_server(server, None, false, timeouts).await?;
         if first.identity.is_sentinel {
             return observe_sentinel_without_spec(server, timeouts).await;
         }
-        let hidden = hidden_directives(&first.identity.target());
+        let target = first.identity.target();
         let in_cluster = first.observed.is_cluster_enabled;
-        Ok(NodeState::Server(Box::new(observe_server(server, &hidden, in_cluster, timeouts).await?)))
+        Ok(NodeState::Server(Box::new(observe_server(server, Some(&target), in_cluster, timeouts).await?)))
     });
     // Dropping the runtime would block on pending DNS lookups.
     runtime.shutdown_background();

@@ -5,9 +5,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::Spanned;
 use cachewright_model::spec::TlsSpec;
-use cachewright_model::{
-    AnyNode, Model, Node, NodeKind, SecretSource, Setting, SettingValue, hidden_directives,
-};
+use cachewright_model::{AnyNode, Model, Node, NodeKind, SecretSource, Setting, SettingValue};
 use cachewright_servers::text::acl::Sensitive;
 use cachewright_servers::value::Value;
 use futures_util::future::join_all;
@@ -190,8 +188,7 @@ pub async fn observe_node(
     match deployment.kind {
         NodeKind::Server => {
             let in_cluster = deployment.in_cluster();
-            let state =
-                observe_server(server, &hidden_directives(&deployment.target), in_cluster, timeouts).await?;
+            let state = observe_server(server, Some(&deployment.target), in_cluster, timeouts).await?;
             Ok(NodeState::Server(Box::new(state)))
         }
         NodeKind::Sentinel => {

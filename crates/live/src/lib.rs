@@ -46,6 +46,7 @@
 pub mod advice;
 mod blocking;
 mod command_log;
+mod config;
 mod connection;
 mod discover;
 mod error;
@@ -97,7 +98,7 @@ pub use self::request::Request;
 pub use self::route::ConnectionDetails;
 pub use self::sentinel::SentinelState;
 pub(crate) use self::sentinel::observe_sentinel;
-pub use self::server_state::{LiveSettings, ServerState, observe_server};
+pub use self::server_state::{ServerState, observe_server};
 pub use self::tls::{
     EXPIRY_WARNING_DAYS, PeerCertificate, TlsClient, TlsConfigError, TlsSettings, crypto_provider,
     valid_until,

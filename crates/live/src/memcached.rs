@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_model::ServerConfig;
 use cachewright_servers::catalog::{Engine, Version};
 use tokio::time::timeout;
 
 use super::blocking::BlockingConnection;
+use super::config::memcached_config;
 use super::connection::{Connection, Timeouts};
 use super::observed::{Observed, Rows};
 use super::query::ConnectOptions;
@@ -19,8 +21,8 @@ pub const SETTINGS_SAFE_SINCE: Version = Version::new(1, 6, 40);
 pub struct MemcachedState {
     pub identity: Identity,
     pub observed: Observed,
-    /// The output of `stats settings`, if it was requested.
-    pub settings: Option<BTreeMap<String, String>>,
+    /// Most of it is unknown unless `stats settings` was requested.
+    pub config: ServerConfig,
     pub certificate: Option<PeerCertificate>,
 }
 
@@ -42,7 +44,8 @@ pub(crate) async fn observe_memcached(
         let observed = Observed::from_rows(&Rows(stat_lines(&mut connection).await?));
         let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
         let settings = if is_safe { Some(settings(&mut connection).await?) } else { None };
-        Ok(MemcachedState { identity, observed, settings, certificate })
+        let config = memcached_config(&identity, &observed, settings.as_ref());
+        Ok(MemcachedState { identity, observed, config, certificate })
     };
     timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
@@ -59,7 +62,8 @@ pub(super) async fn read_counters(
         let mut stats = stat_lines(&mut connection).await?;
         stats.extend(stat_lines(&mut connection).await?);
         let observed = Observed::from_rows(&Rows(stats));
-        Ok(MemcachedState { identity, observed, settings: None, certificate: connection.certificate.take() })
+        let config = memcached_config(&identity, &observed, None);
+        Ok(MemcachedState { identity, observed, config, certificate: connection.certificate.take() })
     };
     timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }

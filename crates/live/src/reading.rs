@@ -2,10 +2,11 @@
 
 use std::time::Instant;
 
+use super::config::{SettingRows, server_config};
 use super::discover::observe_sentinel_without_spec;
 use super::query::{ConnectOptions, RequestError, query};
 use super::server_state::identify;
-use super::{Error, LiveSettings, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
+use super::{Error, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
 
 /// What a server reported, and when.
 #[derive(Debug, Clone)]
@@ -36,7 +37,9 @@ pub async fn read(server: &ConnectOptions, timeouts: Timeouts) -> Result<Reading
         let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
         observed.cluster = Some(cluster.next_cluster_view());
     }
-    let (settings, users) = (replies.next().map(LiveSettings), Err(RequestError::NotRequested));
-    let state = ServerState { identity, observed, settings, users, certificate: replies.certificate };
+    let settings = replies.next::<SettingRows>();
+    let settings_error = settings.as_ref().err().cloned();
+    let config = server_config(&identity, None, &observed, settings, Err(RequestError::NotRequested));
+    let state = ServerState { identity, observed, config, settings_error, certificate: replies.certificate };
     Ok(Reading { taken_at, state: NodeState::Server(Box::new(state)) })
 }

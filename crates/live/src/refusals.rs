@@ -9,14 +9,12 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
     if !observed.is_primary() {
         return Vec::new();
     }
-    let setting = |name: &str| {
-        let value = reported.settings.as_ref().ok().and_then(|settings| settings.get(name));
-        String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
-    };
-    let disk_advice =
-        || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
+    let config = &reported.config;
+    let dir = config.text("dir").map_or_else(|| "its data directory".to_owned(), |dir| format!("`{dir}`"));
+    let disk_advice = || format!("check its log, and whether {dir} has free space and is writable");
     let mut errors = Vec::new();
-    let stops_writes = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
+    let stops_writes =
+        config.boolean("stop-writes-on-bgsave-error") == Some(true) && config.saves_snapshots() == Some(true);
     if stops_writes && observed.persistence.has_failed_snapshot {
         let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk_advice());
         errors.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
@@ -25,7 +23,7 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
         errors.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk_advice()));
     }
     let replicas =
-        (observed.counters.integer("min_slaves_good_slaves"), setting("min-replicas-to-write").parse().ok());
+        (observed.counters.integer("min_slaves_good_slaves"), config.number("min-replicas-to-write"));
     if let (Some(linked), Some(wanted)) = replicas
         && linked < wanted
     {

@@ -1,12 +1,15 @@
 //! The state of a Sentinel.
 
-use cachewright_servers::text::acl::Sensitive;
+use std::collections::BTreeMap;
 
+use cachewright_model::ServerConfig;
+
+use super::config::sentinel_config;
 use super::connection::Timeouts;
 use super::observed::{Instance, Monitored, MonitoredPeers, Observed};
-use super::query::{ConnectOptions, RequestError, query};
+use super::query::{ConnectOptions, query};
 use super::request::Request;
-use super::server_state::{LiveSettings, identify};
+use super::server_state::identify;
 use super::tls::PeerCertificate;
 use super::{Error, Identity};
 
@@ -15,10 +18,8 @@ use super::{Error, Identity};
 pub struct SentinelState {
     pub identity: Identity,
     pub observed: Observed,
-    /// Its own settings, as `SENTINEL CONFIG GET` prints them (6.2 and later). May hold a password.
-    pub settings: Result<LiveSettings, RequestError>,
-    /// Its users, each as a line of an ACL file (6.2 and later).
-    pub users: Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
+    /// Only 6.2 and later show their own settings and their users.
+    pub config: ServerConfig,
     pub certificate: Option<PeerCertificate>,
 }
 
@@ -39,9 +40,10 @@ pub(crate) async fn observe_sentinel(
     }
     let mut replies = query(server, &requests, timeouts).await?;
     let (identity, mut observed) = identify(replies.next_rows())?;
-    let mut monitored = Monitored::parse_all(replies.next());
-    let settings = replies.next().map(LiveSettings);
-    let users = replies.next().map(Sensitive);
+    let primaries = replies.next::<Vec<BTreeMap<String, String>>>();
+    let (settings, users) = (replies.next(), replies.next());
+    let config = sentinel_config(&identity, primaries.as_deref().unwrap_or_default(), settings, users);
+    let mut monitored = Monitored::parse_all(primaries);
     for name in names {
         let peers = MonitoredPeers {
             replicas: Instance::parse_all(replies.next()),
@@ -53,5 +55,5 @@ pub(crate) async fn observe_sentinel(
         }
     }
     observed.monitored = Some(monitored);
-    Ok(SentinelState { identity, observed, settings, users, certificate: replies.certificate })
+    Ok(SentinelState { identity, observed, config, certificate: replies.certificate })
 }

@@ -44,6 +44,7 @@
 //!   reference. A secret is only a name, [`spec::SecretRef`].
 //! - `lower`: from records to the model, with one file for each part.
 //! - [`placement`]: the hosts, ports and slots of a cluster's nodes.
+//! - `server_config`: [`ServerConfig`], the settings, users and modules of one server from any source, and [`compare`].
 //! - [`users`]: ACL users and their permissions.
 //! - [`failover`]: which nodes replicate from which, and which can take over.
 //! - [`sizing`]: the memory that keyspaces and servers need.
@@ -79,7 +80,6 @@ mod any_node;
 mod artifacts;
 mod checked;
 mod effective_config;
-mod expected;
 mod explain;
 pub mod failover;
 mod keyspace;
@@ -93,6 +93,7 @@ pub mod placement;
 mod platform;
 pub mod runtime;
 mod secret;
+mod server_config;
 mod service;
 mod settings;
 pub mod sizing;
@@ -107,9 +108,6 @@ pub use self::any_node::{AnyNode, NodeLookupError};
 pub use self::artifacts::{CustomArtifact, CustomTemplates};
 pub use self::checked::Checked;
 pub use self::effective_config::{EffectiveConfig, OUTPUT_LIMITS};
-pub use self::expected::{
-    ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, listed_config, readable_config,
-};
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier};
 pub use self::knowledge::Knowledge;
@@ -122,7 +120,11 @@ pub use self::managed::{Managed, ParameterFamily, ParameterValue, Persistence, P
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
-pub use self::secret::{Secret, SecretSource};
+pub use self::secret::{NoSecrets, Secret, SecretSource};
+pub use self::server_config::{
+    ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, ServerConfig, SettingDifference,
+    SettingKey, UnknownValue, ValueOrigin, compare, hidden_directives, is_reported,
+};
 pub use self::service::Service;
 pub use self::settings::{Setting, SettingValue, Settings};
 pub(crate) use self::topology::ShardMember;

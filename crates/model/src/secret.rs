@@ -19,3 +19,12 @@ pub trait SecretSource: Sync {
     /// The secret; `None` if there is no such variable or file.
     fn get(&self, reference: &SecretRef) -> Option<Secret>;
 }
+
+/// Resolves nothing, so that secrets are only known by their references.
+pub struct NoSecrets;
+
+impl SecretSource for NoSecrets {
+    fn get(&self, _: &SecretRef) -> Option<Secret> {
+        None
+    }
+}

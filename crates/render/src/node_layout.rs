@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_model::{AnyNode, EffectiveConfig, Model, NodeKind, Service, Setting, readable_config};
+use cachewright_model::{
+    AnyNode, EffectiveConfig, Model, NodeKind, Service, Setting, SettingKey, is_reported,
+};
 use cachewright_servers::catalog::memcached;
 
 use super::bytes::sha256_hex;
@@ -86,10 +88,11 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
     let AnyNode { deployment, node } = *node;
     match deployment.kind {
         NodeKind::Server => {
-            let rows = readable_config(deployment, node, deployment.target.versions.last);
-            let reported: BTreeSet<&str> = rows.filter_map(|row| Some(row.setting?.name.as_str())).collect();
-            let settings = deployment.settings(node);
-            lines.extend(settings.filter(|setting| !reported.contains(setting.name.as_str())).map(line));
+            let is_hidden = |setting: &&Setting| {
+                let key = SettingKey::setting(&deployment.target, &setting.name);
+                !is_reported(NodeKind::Server, &deployment.target, &key)
+            };
+            lines.extend(deployment.settings(node).filter(is_hidden).map(line));
         }
         NodeKind::Sentinel => {
             lines.extend(deployment.settings(node).chain(deployment.global_directives_for(node)).map(line));

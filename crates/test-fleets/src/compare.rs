@@ -3,8 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright_model::{ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, listed_config};
-use cachewright_servers::catalog::Version;
+use cachewright_model::{
+    AnyNode, ConfigEntry, ConfigValue, Deployment, Model, NoSecrets, Node, NodeKind, ServerConfig,
+    SettingKey, UnknownValue, is_reported,
+};
+use cachewright_servers::catalog::{
+    ConfigGetVisibility, Directive, SettingOwner, Target, Version, VersionRange, directives,
+};
 use cachewright_servers::value::Value;
 use cachewright_test_servers::running_server::RunningServer;
 
@@ -22,6 +27,7 @@ pub struct ConfigComparison {
 /// Compares CONFIG GET * with the expected values of the node, row by row, in both directions.
 pub fn config(
     instance: &RunningServer,
+    model: &Model,
     deployment: &Deployment,
     node: &Node,
     passwords: Option<&Passwords>,
@@ -30,16 +36,24 @@ pub fn config(
     let actual: BTreeMap<String, Vec<u8>> =
         redis::cmd("CONFIG").arg("GET").arg("*").query(&mut connection).expect("CONFIG GET *");
     let version = instance.server().catalog_version();
-    let rows = listed_config(deployment, node, version);
+    let target = Target { versions: VersionRange::exactly(version), ..deployment.target };
+    let declared = ServerConfig::from_node(model, &AnyNode::new(deployment, node), target, &NoSecrets);
+    let rows = listed_directives(&target);
     let mut comparison = ConfigComparison::default();
-    for (name, row) in &rows {
+    for (name, directive) in &rows {
+        // The role is not in the rendered file: start.sh adds it.
+        let entry = if directive.owner == SettingOwner::Server {
+            ServerConfig::new(NodeKind::Server, target).setting(name)
+        } else {
+            declared.setting(name)
+        };
         comparison.rows += 1;
-        comparison.rows_set_by_spec += usize::from(row.setting.is_some());
+        comparison.rows_set_by_spec += usize::from(entry.origin.is_configured());
         let Some(actual) = actual.get(*name) else {
             comparison.mismatches.push(format!("{name} is not printed"));
             continue;
         };
-        if let Some(expected) = difference(row, version, actual, passwords) {
+        if let Some(expected) = difference(directive, &entry, version, actual, passwords) {
             let actual = String::from_utf8_lossy(actual);
             comparison.mismatches.push(format!("{name} prints {actual:?}, expected {expected}"));
         }
@@ -50,40 +64,50 @@ pub fn config(
     comparison
 }
 
-/// The expected value if it differs.
+/// The directive of each row of `CONFIG GET *`. Aliases have rows of their own.
+fn listed_directives(target: &Target) -> BTreeMap<&'static str, &'static Directive> {
+    let mut rows = BTreeMap::new();
+    for &directive in directives(target) {
+        let Some(facts) = directive.at(target.versions.last) else { continue };
+        let key = SettingKey::setting(target, directive.name);
+        if !is_reported(NodeKind::Server, target, &key) || facts.shown == ConfigGetVisibility::ByExactName {
+            continue;
+        }
+        if facts.shown == ConfigGetVisibility::Listed {
+            rows.insert(facts.name, directive);
+        }
+        rows.extend(facts.aliases.iter().map(|alias| (*alias, directive)));
+    }
+    rows
+}
+
+/// The expected value if it differs. This compares bytes, so that it does not rely on the comparison of `drift`.
 fn difference(
-    row: &ConfigRow<'_>,
+    directive: &Directive,
+    entry: &ConfigEntry,
     version: Version,
     actual: &[u8],
     passwords: Option<&Passwords>,
 ) -> Option<String> {
-    let text = |value: &Value| value.to_config_get(row.directive, version);
-    let quoted = |expected: Vec<u8>| format!("{:?}", String::from_utf8_lossy(&expected));
-    match &row.expected {
-        ExpectedValue::Value(value) => {
-            let expected = text(value);
-            (expected != actual).then(|| quoted(expected))
+    let expected = match (directive.name, &entry.value) {
+        // Servers report the directory with symbolic links resolved.
+        ("dir", ConfigValue::Known(path)) => {
+            Path::new(&path.to_string()).canonicalize().unwrap().into_os_string().into_encoded_bytes()
         }
-        ExpectedValue::Secret(reference) => {
-            let expected = passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default();
-            (expected != actual).then(|| quoted(expected))
-        }
-        ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
-            let declared = String::from_utf8(text(value)).unwrap();
-            let real = Path::new(&declared).canonicalize().unwrap().into_os_string().into_encoded_bytes();
-            (real != actual).then(|| quoted(real))
-        }
-        ExpectedValue::RuntimeDependent(RuntimeFactor::OpenFiles, Some(Value::Integer(max))) => {
+        // Servers lower it if they may not open enough files.
+        ("maxclients", ConfigValue::Known(Value::Integer(max))) => {
             let number: Option<i128> = std::str::from_utf8(actual).ok()?.parse().ok();
-            number.is_none_or(|number| number > *max).then(|| format!("at most {max}"))
+            return number.is_none_or(|number| number > *max).then(|| format!("at most {max}"));
         }
-        ExpectedValue::RuntimeDependent(RuntimeFactor::PidFile, _) => {
-            actual.is_empty().then(|| "a file".to_owned())
+        ("pidfile", ConfigValue::Unknown(UnknownValue::VaryingDefault)) => {
+            return actual.is_empty().then(|| "a file".to_owned());
         }
-        ExpectedValue::RuntimeDependent(RuntimeFactor::Role, Some(value)) => {
-            let expected = text(value);
-            (expected != actual).then(|| quoted(expected))
+        (_, ConfigValue::Known(value)) => value.to_config_get(directive, version),
+        (_, ConfigValue::Secret { reference: Some(reference), .. }) => {
+            passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default()
         }
-        ExpectedValue::RuntimeDependent(..) => None,
-    }
+        (_, ConfigValue::Unset) => Vec::new(),
+        _ => return None,
+    };
+    (expected != actual).then(|| format!("{:?}", String::from_utf8_lossy(&expected)))
 }

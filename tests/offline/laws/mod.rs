@@ -5,6 +5,7 @@
 mod checked_renders;
 mod coverage;
 mod inputs;
+mod same_edit;
 mod secrets;
 
 use self::inputs::Input;

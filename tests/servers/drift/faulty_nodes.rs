@@ -27,7 +27,7 @@ fn connect_options_for_port(port: u16) -> ConnectOptions {
 
 fn observe(server: &ConnectOptions, timeouts: Timeouts) -> Result<ServerState, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(cachewright_live::observe_server(server, &[], false, timeouts))
+    runtime.block_on(cachewright_live::observe_server(server, None, false, timeouts))
 }
 
 fn observe_error(port: u16) -> Error {
@@ -166,12 +166,12 @@ fn errors_of_real_servers() {
         // If `CONFIG` is renamed, the settings can only be read when `renamed_commands` has the new name.
         let renamed = server.launch().line("rename-command CONFIG hidden").start();
         let state = observe(&connect_options_for_port(renamed.port()), LONG_TIMEOUTS).unwrap();
-        assert!(state.settings.is_err(), "{server}");
+        assert!(state.settings_error.is_some(), "{server}");
         let with_name = ConnectOptions {
             renamed_commands: [("config".to_owned(), "hidden".to_owned())].into(),
             ..connect_options_for_port(renamed.port())
         };
-        assert!(observe(&with_name, LONG_TIMEOUTS).unwrap().settings.is_ok(), "{server}");
+        assert!(observe(&with_name, LONG_TIMEOUTS).unwrap().settings_error.is_none(), "{server}");
     }
     for server in Servers::by_engine(Engine::Memcached) {
         let memcached = server.launch().start();

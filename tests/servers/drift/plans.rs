@@ -64,10 +64,7 @@ impl Spec {
 
 /// Runs the commands of a change on the server. Returns `None` if the change has no commands.
 fn apply_live_change(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> {
-    let commands = match &change.action {
-        Some(Action::Commands(commands) | Action::Risky { commands, .. }) if !commands.is_empty() => commands,
-        _ => return None,
-    };
+    let Some(Action::Commands(commands)) = &change.action else { return None };
     Some(commands.iter().try_for_each(|command| {
         let words: Vec<&str> = command.args.iter().map(String::as_str).collect();
         instance.try_command(&words).map(drop).map_err(|error| format!("{words:?}: {error}"))

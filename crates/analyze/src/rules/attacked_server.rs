@@ -17,7 +17,8 @@ const SYSTEM_FILES: [&str; 6] =
 const CODE_EXTENSIONS: [&str; 4] = ["php", "phtml", "jsp", "so"];
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
-    let (dir, name) = (Path::new(node.setting("dir")?), node.setting("dbfilename")?);
+    let (dir, name) = (node.config()?.text("dir")?, node.config()?.text("dbfilename")?);
+    let (dir, name) = (Path::new(&dir), name.as_str());
     let path = dir.join(name);
     is_suspicious(dir, name).then(|| {
         let title = format!(

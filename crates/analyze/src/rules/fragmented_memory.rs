@@ -17,7 +17,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (resident, used) = (node.info_number("used_memory_rss")?, node.info_number("used_memory")?);
     if resident < MIN_RATIO * used
         || resident - used < MIN_WASTED_BYTES
-        || node.setting("activedefrag") == Some("yes")
+        || node.config().and_then(|config| config.boolean("activedefrag")) == Some(true)
     {
         return None;
     }

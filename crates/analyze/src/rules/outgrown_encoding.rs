@@ -33,7 +33,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         let largest = compact().reduce(f64::max)?;
         let names = [old_name.replace("ziplist", "listpack"), old_name.to_owned()];
         let (name, limit) =
-            names.iter().find_map(|name| Some((name, node.setting(name)?.parse::<u32>().ok()?)))?;
+            names.iter().find_map(|name| Some((name, node.config()?.number::<u32>(name)?)))?;
         let outgrown = sizes(["hashtable", "skiplist"])
             .filter(|bytes| OUTGROWN_SIZE_RATIO.contains(&(bytes / largest)))
             .filter(|bytes| *bytes >= MIN_BYTES_PER_ELEMENT * f64::from(limit))

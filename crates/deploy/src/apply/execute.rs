@@ -246,11 +246,13 @@ impl<'a> Fleet<'a> {
             if node.node.deployment.is_sentinel() {
                 return String::from_utf8(node.read(server.config_file()?)?).ok();
             }
-            let line = |name: &&str| match server.setting(name)? {
-                value if *name == "save" && !value.is_empty() => Some(format!("save {value}\n")),
-                value => Some(write_directive(name, &[value]).ok()? + "\n"),
-            };
-            let mut text: String = DATA_SETTINGS.iter().filter_map(line).collect();
+            let mut text = String::new();
+            for name in DATA_SETTINGS {
+                let Some(value) = server.config().and_then(|config| config.value(name)) else { continue };
+                for args in value.to_lines() {
+                    text.extend(write_directive(name, &args).map(|line| line + "\n"));
+                }
+            }
             // A cluster node has its role in `nodes.conf`, and refuses to start with `replicaof`.
             if !group.is_cluster()
                 && let Some((host, port)) = server.upstream()

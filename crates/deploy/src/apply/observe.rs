@@ -9,8 +9,9 @@ use cachewright_live::{
     Address, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, KnownAddresses, NodeState,
     Observed, Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
 };
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
-use cachewright_render::{NodeLayout, sha256_hex};
+use cachewright_render::NodeLayout;
 use cachewright_servers::text::acl::Sensitive;
 
 use super::Error;
@@ -261,8 +262,7 @@ impl<'a> Fleet<'a> {
             };
             let password =
                 node.node.setting("requirepass").and_then(|setting| node.secrets.get(setting.secret()?));
-            server.accepts_requirepass =
-                password.is_some_and(|password| accepts(&server.state, &sha256_hex(&password.0)));
+            server.accepts_requirepass = password.is_some_and(|password| accepts(&server.state, &password.0));
             server
                 .addresses
                 .hosts
@@ -465,9 +465,8 @@ fn undeclared<'m>(group: String, name: String, hosts: Vec<String>, ports: Vec<u1
     }
 }
 
-/// Whether the default user has a password with this hash.
-fn accepts(state: &NodeState, hash: &str) -> bool {
+/// Whether the default user has this password.
+fn accepts(state: &NodeState, password: &[u8]) -> bool {
     let NodeState::Server(server) = state else { return false };
-    let mut lines = server.users.iter().flat_map(|users| &users.0).map(|line| String::from_utf8_lossy(line));
-    lines.any(|line| line.starts_with("user default ") && line.contains(hash))
+    server.config.users.get(DEFAULT_USER).is_some_and(|user| user.has_password(password))
 }

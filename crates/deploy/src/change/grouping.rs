@@ -57,7 +57,17 @@ pub(crate) fn shared_changes<'a>(
 
 /// Covers everything that is printed. The span is left out because it may differ between nodes.
 fn grouping_key(difference: &Change) -> String {
-    let Change { subject, class, wanted, live, action, note, access, span: _, allows_anonymous_access: _ } =
-        difference;
-    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {access:?}")
+    let Change {
+        subject,
+        class,
+        wanted,
+        live,
+        action,
+        hazard,
+        note,
+        access,
+        span: _,
+        allows_anonymous_access: _,
+    } = difference;
+    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {hazard:?} {note:?} {access:?}")
 }

@@ -1,23 +1,39 @@
-//! Settings that must not be changed without a check: depending on the data and the clients, this could lose data, drop
-//! connections or allow unauthorized access.
+//! The one list of settings that must not be changed without a check: depending on the data and the clients, this could
+//! lose data, drop connections or allow unauthorized access.
 
-use cachewright_model::Service;
+use cachewright_model::{ConfigValue, NodeKind, Service, SettingKey};
+use cachewright_servers::value::Value;
 
-use super::types::Risk;
+use super::types::{Hazard, Risk};
 
 /// Settings that need a check before certain changes.
-pub(crate) struct Hazard {
+struct RiskyChange {
+    /// By their names in the newest version.
     settings: &'static [&'static str],
-    /// Whether a change from the live value to the wanted one is always safe. Both are as in `CONFIG GET`.
-    is_safe: fn(&str, &str) -> bool,
-    pub(crate) kind: Option<Risk>,
+    /// Whether a change from the old value to the new one is always safe. It is not if a value that matters is unknown.
+    is_safe: fn(&ConfigValue, &ConfigValue) -> bool,
+    kind: Option<Risk>,
     /// What can happen, and what to check.
-    pub(crate) warning: &'static str,
+    warning: &'static str,
 }
 
-/// Why a setting must not be changed from its live value to the wanted one without a check.
-pub(crate) fn hazard(setting: &str, live: &str, wanted: &str) -> Option<&'static Hazard> {
-    HAZARDS.iter().find(|hazard| hazard.settings.contains(&setting) && !(hazard.is_safe)(live, wanted))
+/// Why a setting must not be changed from the old value to the new one without a check.
+pub(crate) fn setting_hazard(
+    kind: NodeKind,
+    key: &SettingKey,
+    old: &ConfigValue,
+    new: &ConfigValue,
+) -> Option<Hazard> {
+    let list = match (kind, key) {
+        (NodeKind::Memcached, _) => MEMCACHED_HAZARDS,
+        (_, SettingKey::Sentinel { .. }) => SENTINEL_HAZARDS,
+        // A sentinel has no data.
+        (NodeKind::Sentinel, _) if DATA_SETTINGS.contains(&key.name()) => return None,
+        _ => HAZARDS,
+    };
+    let risky =
+        list.iter().find(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new))?;
+    Some(Hazard::new(risky.kind, risky.warning))
 }
 
 /// The settings that decide which data a server loads at startup.
@@ -28,125 +44,183 @@ pub(crate) const DATA_SETTINGS: [&str; 6] =
 pub(crate) const ENABLE_AOF_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
                          persistence is 0: a server that restarts without that file starts without data";
 
-/// Like [`hazard`], for a change that takes effect through a restart.
-pub(crate) fn restart_hazard(setting: &str, old: &str, new: &str) -> Option<&'static str> {
-    if (setting, new) == ("appendonly", "yes") {
-        Some(ENABLE_AOF_FIRST)
-    } else {
-        hazard(setting, old, new).map(|hazard| hazard.warning)
-    }
-}
+/// `rdbLoadObject` in rdb.c fails on a key whose module is not loaded.
+pub(super) const LOST_MODULE: &str = "a server does not start if its data files have keys of a module that it lacks, and \
+                                      the module's commands fail; make sure that nothing uses it";
 
-fn never_safe(_: &str, _: &str) -> bool {
+pub(super) const UNMONITORED: &str = "clients that ask the sentinels for this name no longer find a primary";
+
+const NEW_ADDRESS: &str =
+    "clients and servers that use the current address can no longer connect; see who is connected";
+
+fn never_safe(_: &ConfigValue, _: &ConfigValue) -> bool {
     false
 }
 
-fn changes_to_yes(_: &str, wanted: &str) -> bool {
-    wanted == "yes"
+fn changes_to_yes(_: &ConfigValue, new: &ConfigValue) -> bool {
+    new.known() == Some(&Value::Bool(true))
 }
 
-fn changes_to_no(_: &str, wanted: &str) -> bool {
-    wanted == "no"
+fn changes_to_no(_: &ConfigValue, new: &ConfigValue) -> bool {
+    new.known() == Some(&Value::Bool(false))
 }
 
-fn changes_to_non_empty(_: &str, wanted: &str) -> bool {
-    !wanted.is_empty()
+fn changes_to_non_empty(_: &ConfigValue, new: &ConfigValue) -> bool {
+    match new {
+        ConfigValue::Secret { .. } => true,
+        ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
+        ConfigValue::Known(Value::Save(points)) => !points.is_empty(),
+        _ => false,
+    }
 }
 
-/// Whether the wanted limit is at least the live one, where 0 means unlimited. If either is not a plain number, such as
-/// `5%`, this is only true if the limit is removed.
-pub(crate) fn limit_not_lowered(live: &str, wanted: &str) -> bool {
-    let limit = |text: &str| text.parse().ok().map(|limit: u64| if limit == 0 { u64::MAX } else { limit });
-    match (limit(live), limit(wanted)) {
-        (Some(live), Some(wanted)) => wanted >= live,
-        (_, wanted) => wanted == Some(u64::MAX),
+/// A port that was closed has no clients.
+fn was_closed(old: &ConfigValue, _: &ConfigValue) -> bool {
+    number(old) == Some(0)
+}
+
+fn number(value: &ConfigValue) -> Option<i128> {
+    value.known()?.as_number()
+}
+
+fn keyword(value: &ConfigValue) -> Option<&'static str> {
+    value.known()?.as_enum()
+}
+
+/// Whether the new limit is at least the old one, where 0 means unlimited. If a size is compared with a percentage,
+/// this is only true if the limit is removed.
+fn limit_not_lowered(old: &ConfigValue, new: &ConfigValue) -> bool {
+    if let (Some(Value::Percent(old)), Some(Value::Percent(new))) = (old.known(), new.known()) {
+        return new >= old;
+    }
+    match (number(old), number(new)) {
+        (_, Some(0)) => true,
+        (Some(old), Some(new)) => old != 0 && new >= old,
+        _ => false,
     }
 }
 
 /// Whether this many clients fit into the lowest open file limit that a rendered unit sets. Servers do not report their
 /// actual limit.
-fn fits_min_file_limit(clients: &str) -> bool {
-    clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FDS <= Service::MIN_OPEN_FILES)
+fn fits_min_file_limit(clients: &ConfigValue) -> bool {
+    number(clients)
+        .is_some_and(|clients| clients <= i128::from(Service::MIN_OPEN_FILES - Service::RESERVED_FDS))
 }
 
 /// Whether as many writes survive a crash as before.
-fn is_as_durable(live: &str, wanted: &str) -> bool {
-    let rank = |policy: &str| ["no", "everysec", "always"].iter().position(|known| *known == policy);
-    rank(wanted) >= rank(live)
+fn is_as_durable(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let rank =
+        |policy| ["no", "everysec", "always"].into_iter().position(|known| keyword(policy) == Some(known));
+    rank(old).zip(rank(new)).is_some_and(|(old, new)| new >= old)
 }
 
-/// Whether the same kind of keys is evicted.
-fn evicts_same_keys(live: &str, wanted: &str) -> bool {
-    let kind = |policy: &str| policy.split('-').next().map(str::to_owned);
-    kind(live) == kind(wanted)
+/// Whether the same kind of keys is evicted: `allkeys-lru` and `allkeys-lfu` only differ in the order.
+fn evicts_same_keys(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let kind = |policy| keyword(policy)?.split('-').next();
+    kind(old).is_some() && kind(old) == kind(new)
 }
 
-const HAZARDS: &[Hazard] = &[
-    Hazard {
+fn keeps_all_events(old: &ConfigValue, new: &ConfigValue) -> bool {
+    matches!((old.known(), new.known()), (Some(Value::Events(old)), Some(Value::Events(new))) if new.has(*old))
+}
+
+const MEMCACHED_HAZARDS: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &["memory-limit"],
+        is_safe: limit_not_lowered,
+        kind: Some(Risk::Eviction),
+        warning: "if more memory is in use, items are evicted; compare `bytes` in `stats`",
+    },
+    RiskyChange {
+        settings: &["listen", "port", "udp-port"],
+        is_safe: was_closed,
+        kind: Some(Risk::Lockout),
+        warning: NEW_ADDRESS,
+    },
+];
+
+const SENTINEL_HAZARDS: &[RiskyChange] = &[
+    RiskyChange {
+        settings: &["sentinel-pass"],
+        is_safe: changes_to_non_empty,
+        kind: None,
+        warning: "sentinels that require a password then refuse this one; check their ACL LIST",
+    },
+    RiskyChange {
+        settings: &["auth-pass", "auth-user"],
+        is_safe: never_safe,
+        kind: None,
+        warning: "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords \
+                  until all sentinels use the new one",
+    },
+];
+
+const HAZARDS: &[RiskyChange] = &[
+    RiskyChange {
         settings: &["maxmemory"],
         is_safe: limit_not_lowered,
         kind: Some(Risk::Eviction),
         warning: "if more memory is in use, the server evicts keys or refuses writes at once; compare `used_memory` in \
                   INFO memory",
     },
-    Hazard {
+    RiskyChange {
         settings: &["maxmemory"],
-        is_safe: |_, wanted| wanted != "0",
+        is_safe: |_, new| number(new) != Some(0),
         kind: Some(Risk::Downtime),
         warning: "without a limit, the server grows until the host has no memory left; check how much is free",
     },
-    Hazard {
+    RiskyChange {
         settings: &["maxmemory-policy"],
         is_safe: evicts_same_keys,
         kind: Some(Risk::Eviction),
         warning: "at its memory limit, the server would evict other keys than before, or refuse writes; compare \
                   `used_memory` and `maxmemory` in INFO memory",
     },
-    Hazard {
+    RiskyChange {
         settings: &["replica-ignore-maxmemory"],
         is_safe: changes_to_yes,
         kind: Some(Risk::Eviction),
         warning: "a replica above its memory limit evicts keys that its primary has; compare `used_memory` and \
                   `maxmemory` in INFO memory",
     },
-    Hazard {
+    RiskyChange {
         settings: &["maxclients"],
         is_safe: limit_not_lowered,
         kind: Some(Risk::Lockout),
         warning: "if more clients are connected, new ones are refused; compare `connected_clients` in INFO clients",
     },
-    Hazard {
+    RiskyChange {
         settings: &["maxclients"],
-        is_safe: |live, wanted| !limit_not_lowered(live, wanted) || fits_min_file_limit(wanted),
+        is_safe: |_, new| fits_min_file_limit(new),
         kind: None,
         warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
                   be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
     },
-    Hazard {
+    RiskyChange {
         settings: &["timeout"],
         is_safe: limit_not_lowered,
         kind: Some(Risk::Lockout),
         warning: "clients that are idle for longer are disconnected; see `idle` in CLIENT LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["maxmemory-clients", "client-query-buffer-limit", "proto-max-bulk-len"],
         is_safe: limit_not_lowered,
         kind: Some(Risk::Lockout),
         warning: "clients that need more are disconnected; see `tot-mem` in CLIENT LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["client-output-buffer-limit"],
         is_safe: never_safe,
         kind: Some(Risk::Lockout),
         warning: "clients and replicas with more waiting output are disconnected; see `omem` in CLIENT LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["busy-reply-threshold"],
         is_safe: limit_not_lowered,
         kind: None,
         warning: "clients get BUSY errors sooner while a script runs; see how long scripts take",
     },
-    Hazard {
+    RiskyChange {
         settings: &[
             "repl-timeout",
             "cluster-node-timeout",
@@ -158,74 +232,74 @@ const HAZARDS: &[Hazard] = &[
         warning: "a lower limit can break links between the servers, or start failovers; make sure that all links are up and \
                   no sync is under way",
     },
-    Hazard {
+    RiskyChange {
         settings: &["appendonly"],
         is_safe: changes_to_yes,
         kind: Some(Risk::DataLoss),
         warning: "writes are no longer logged, so a crash loses all since the last RDB file; make sure that `save` is set, and \
                   run BGSAVE",
     },
-    Hazard {
+    RiskyChange {
         settings: &["appendfsync"],
         is_safe: is_as_durable,
         kind: Some(Risk::DataLoss),
         warning: "a crash loses more of the last writes; make sure that the application can do without them",
     },
-    Hazard {
+    RiskyChange {
         settings: &["no-appendfsync-on-rewrite"],
         is_safe: changes_to_no,
         kind: Some(Risk::DataLoss),
         warning: "a crash while the append-only file is rewritten loses more of the last writes; make sure that the \
                   application can do without them",
     },
-    Hazard {
+    RiskyChange {
         settings: &["save"],
         is_safe: changes_to_non_empty,
         kind: Some(Risk::DataLoss),
         warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
                   persistence, or that the data may be lost",
     },
-    Hazard {
+    RiskyChange {
         settings: &["shutdown-on-sigint", "shutdown-on-sigterm", "shutdown-timeout"],
         is_safe: never_safe,
         kind: Some(Risk::DataLoss),
         warning: "this decides whether the next stop saves the data and waits for the replicas; make sure that no one is \
                   about to stop the server",
     },
-    Hazard {
+    RiskyChange {
         settings: &["rdb-del-sync-files"],
         is_safe: changes_to_no,
         kind: Some(Risk::DataLoss),
         warning: "a server that saves nothing deletes its RDB file after the next sync; make sure that the file is not needed",
     },
-    Hazard {
+    RiskyChange {
         settings: &["dir", "dbfilename", "appendfilename", "appenddirname"],
         is_safe: never_safe,
         kind: Some(Risk::DataLoss),
         warning: "the next start looks for the data in the new place, and begins empty if there are none; see \
                   `cachewright explain rollout#data-files`",
     },
-    Hazard {
+    RiskyChange {
         settings: &["databases"],
         is_safe: limit_not_lowered,
         kind: Some(Risk::DataLoss),
         warning: "a server with keys in a database above the limit does not start; see INFO keyspace",
     },
-    Hazard {
+    RiskyChange {
         settings: &["min-replicas-to-write", "min-replicas-max-lag"],
         is_safe: never_safe,
         kind: Some(Risk::Downtime),
         warning: "a stricter check refuses writes while too few replicas are in step, a weaker one lets a failover lose \
                   more; see the replicas' `lag` in INFO replication",
     },
-    Hazard {
+    RiskyChange {
         settings: &["replica-read-only"],
         is_safe: never_safe,
         kind: Some(Risk::Lockout),
         warning: "clients that write to a replica get errors, or lose what they write at the next sync; see who connects \
                   to it",
     },
-    Hazard {
+    RiskyChange {
         settings: &[
             "cluster-allow-pubsubshard-when-down",
             "cluster-allow-reads-when-down",
@@ -236,27 +310,26 @@ const HAZARDS: &[Hazard] = &[
         kind: Some(Risk::Downtime),
         warning: "clients get errors while a link, the cluster or the disk has a problem; make sure that all of them work",
     },
-    Hazard {
+    RiskyChange {
         settings: &["cluster-require-full-coverage", "stop-writes-on-bgsave-error"],
         is_safe: changes_to_no,
         kind: Some(Risk::Downtime),
         warning: "clients get errors while slots are not served or the last save failed; see `cluster_state` in CLUSTER \
                   INFO and `rdb_last_bgsave_status` in INFO persistence",
     },
-    Hazard {
+    RiskyChange {
         settings: &["propagation-error-behavior"],
-        is_safe: |_, wanted| wanted == "ignore",
+        is_safe: |_, new| keyword(new) == Some("ignore"),
         kind: Some(Risk::Downtime),
         warning: "the server stops when a command from its primary fails; make sure that none does",
     },
-    Hazard {
+    RiskyChange {
         settings: &["bind", "bind-source-addr", "port", "rdma-bind", "rdma-port", "tls-port"],
-        // A port that was closed has no clients.
-        is_safe: |live, _| live == "0",
+        is_safe: was_closed,
         kind: Some(Risk::Lockout),
-        warning: "clients and servers that use the current address can no longer connect; check CLIENT LIST",
+        warning: NEW_ADDRESS,
     },
-    Hazard {
+    RiskyChange {
         settings: &[
             "cluster-announce-bus-port",
             "cluster-announce-client-ipv4",
@@ -276,45 +349,45 @@ const HAZARDS: &[Hazard] = &[
         kind: Some(Risk::Lockout),
         warning: "clients and servers are sent to another address; make sure that they reach it",
     },
-    Hazard {
+    RiskyChange {
         settings: &["protected-mode"],
         is_safe: changes_to_no,
         kind: Some(Risk::Lockout),
         warning: "without passwords, other hosts are then refused; check ACL LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["protected-mode"],
         is_safe: changes_to_yes,
         kind: Some(Risk::Exposure),
         warning: "without passwords, anyone who reaches the port then gets in; check ACL LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["cluster-bus-port-protected-mode"],
         is_safe: changes_to_yes,
         kind: Some(Risk::Exposure),
         warning: "without TLS on the bus, anyone who reaches its port can join the cluster and change all data; make sure \
                   that a firewall lets only the nodes in",
     },
-    Hazard {
+    RiskyChange {
         settings: &["requirepass"],
         is_safe: changes_to_non_empty,
         kind: Some(Risk::Exposure),
         warning: "anyone who reaches the port then gets in without a password; check who can",
     },
-    Hazard {
+    RiskyChange {
         settings: &["requirepass"],
         is_safe: never_safe,
         kind: Some(Risk::Lockout),
         warning: "clients that log in with the current password can no longer connect; make sure that all clients have \
                   the new one",
     },
-    Hazard {
+    RiskyChange {
         settings: &super::REPLICATION_LOGIN,
         is_safe: changes_to_non_empty,
         kind: Some(Risk::Downtime),
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &[
             "tls-auth-clients",
             "tls-auth-clients-user",
@@ -322,24 +395,33 @@ const HAZARDS: &[Hazard] = &[
             "tls-ca-cert-file",
             "tls-ciphers",
             "tls-ciphersuites",
-            "tls-cluster",
             "tls-protocols",
-            "tls-replication",
         ],
         is_safe: never_safe,
         kind: Some(Risk::Lockout),
         warning: "clients and servers that connect now may be refused, or others let in; see what they support",
     },
-    Hazard {
+    RiskyChange {
+        settings: &["tls-cluster", "tls-replication"],
+        is_safe: never_safe,
+        kind: Some(Risk::Downtime),
+        warning: "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`",
+    },
+    RiskyChange {
+        settings: &["rename-command"],
+        is_safe: never_safe,
+        kind: None,
+        // The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
+        warning: "a server does not start if its append-only file has a command that it no longer knows; with \
+                  `appendonly yes`, run BGREWRITEAOF right before the restart",
+    },
+    RiskyChange {
         settings: &["notify-keyspace-events"],
-        is_safe: |live, wanted| {
-            let all = |letter| wanted.contains('A') && !"KEm".contains(letter);
-            live.chars().all(|letter| wanted.contains(letter) || all(letter))
-        },
+        is_safe: keeps_all_events,
         kind: None,
         warning: "clients that subscribe to events may no longer get them; see `psub` in CLIENT LIST",
     },
-    Hazard {
+    RiskyChange {
         settings: &["import-mode", "lua-enable-insecure-api"],
         is_safe: never_safe,
         kind: None,
@@ -349,7 +431,8 @@ const HAZARDS: &[Hazard] = &[
 
 #[cfg(test)]
 mod tests {
-    use cachewright_servers::catalog::{Engine, directives};
+    use cachewright_servers::catalog::{Engine, Version, directive, directives, memcached, sentinel};
+    use cachewright_servers::value::parse_config_get;
 
     use super::*;
 
@@ -363,6 +446,12 @@ mod tests {
         for name in HAZARDS.iter().flat_map(|hazard| hazard.settings) {
             assert!(known(name), "{name}");
         }
+        for name in MEMCACHED_HAZARDS.iter().flat_map(|hazard| hazard.settings) {
+            assert!(memcached::option(name).is_some(), "{name}");
+        }
+        for name in SENTINEL_HAZARDS.iter().flat_map(|hazard| hazard.settings) {
+            assert!(sentinel::directive(Engine::Redis, name).is_some(), "{name}");
+        }
     }
 
     #[test]
@@ -374,6 +463,7 @@ mod tests {
             ("maxmemory", "419430400", "0", false),
             ("maxmemory-clients", "5%", "1048576", false),
             ("maxmemory-clients", "5%", "0", true),
+            ("maxmemory-clients", "5%", "10%", true),
             ("maxmemory-policy", "noeviction", "allkeys-lru", false),
             ("maxmemory-policy", "allkeys-lru", "allkeys-lfu", true),
             ("appendonly", "no", "yes", true),
@@ -391,7 +481,15 @@ mod tests {
             ("notify-keyspace-events", "g$KE", "AKE", true),
             ("notify-keyspace-events", "AKE", "AE", false),
         ] {
-            assert_eq!(hazard(setting, live, wanted).is_none(), is_safe, "{setting} {live} -> {wanted}");
+            let directive = directive(Engine::Redis, setting).unwrap();
+            let [old, new] = [live, wanted].map(|text| {
+                let value =
+                    parse_config_get(directive, Engine::Redis, Version::new(7, 2, 0), text.as_bytes());
+                ConfigValue::Known(value.unwrap())
+            });
+            let hazard =
+                setting_hazard(NodeKind::Server, &SettingKey::Setting(setting.to_owned()), &old, &new);
+            assert_eq!(hazard.is_none(), is_safe, "{setting} {live} -> {wanted}");
         }
     }
 }

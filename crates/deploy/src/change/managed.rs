@@ -5,21 +5,22 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_live::ServerState;
-use cachewright_model::spec::{SecretRef, Survives};
+use cachewright_model::spec::Survives;
 use cachewright_model::users::{Account, Users, UsersOrigin};
 use cachewright_model::{
-    AnyNode, Deployment, EffectiveConfig, Managed, Node, ParameterValue, Property, Secret, SecretSource,
-    Topology,
+    AnyNode, Deployment, EffectiveConfig, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig,
+    SettingKey, Topology, ValueOrigin,
 };
 use cachewright_platforms::{Cost, backend};
-use cachewright_servers::catalog::managed::ParameterChange;
+use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
 use cachewright_servers::value::format_size_rounded;
 use strum::VariantArray;
 
 use super::secrets::SecretCache;
-use super::settings::SettingsComparison;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
-use super::{hazards, serving, users};
+use super::{config, serving};
+
+const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
 
 /// A deployment on a managed service.
 #[derive(Clone, Copy)]
@@ -115,20 +116,24 @@ impl<'d> Cache<'d> {
         })
     }
 
-    fn users(self) -> Users {
-        let first = self.deployment.nodes.first();
-        first
-            .map(|node| users::declared(&AnyNode::new(self.deployment, node), &NoSecrets))
-            .unwrap_or_default()
+    /// Services never show passwords, and two specs are compared by their references.
+    fn config(self) -> Option<ServerConfig> {
+        let node = AnyNode::new(self.deployment, self.deployment.nodes.first()?);
+        let mut config =
+            ServerConfig::from_managed(&node, self.deployment.target, &NoSecrets)?.on_last_version();
+        // It is compared as the topology.
+        config.remove(&SettingKey::Setting("cluster-enabled".to_owned()));
+        Some(config)
     }
-}
 
-/// Services never show passwords, and two specs are compared by their references.
-struct NoSecrets;
-
-impl SecretSource for NoSecrets {
-    fn get(&self, _: &SecretRef) -> Option<Secret> {
-        None
+    /// The parameters that make up a setting. Only `client-output-buffer-limit` has several.
+    fn parameters(self, name: &str) -> impl Iterator<Item = &'d Parameter> {
+        let target = self.deployment.target;
+        let key = SettingKey::setting(&target, name);
+        self.managed.parameters.iter().map(|value| &value.parameter).filter(move |parameter| {
+            SettingKey::setting(&target, &parameter.name) == key
+                || key.name() == OUTPUT_LIMITS && parameter.name.starts_with(OUTPUT_LIMITS)
+        })
     }
 }
 
@@ -150,15 +155,13 @@ pub(crate) fn replacement(reason: &str, span: Span) -> Change {
         ComparedValue::Text(reason.to_owned()),
         ComparedValue::Absent,
     );
-    change.action(Action::risky_restart(Risk::DataLoss, risk)).with_span(Some(span))
+    change.action(Action::Restart).risky(Risk::DataLoss, risk).with_span(Some(span))
 }
 
 /// Empty unless both are on a managed service.
 pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>) -> Vec<Change> {
     let Some((old, new)) = Cache::new(old).zip(Cache::new(new)) else { return Vec::new() };
     let is_unknown = |name: &str| matches!(old_side, OldSide::Reported(is_unknown) if is_unknown(name));
-    let unreadable =
-        |subject| Change::unreadable(subject, "the service does not report it, or a spec cannot express it");
     let (mut changes, mut replaced_by) = (Vec::new(), Vec::new());
     for property in Property::VARIANTS {
         let (subject, Some((wanted, span))) = (Subject::Runtime(property.name()), new.property(*property))
@@ -167,7 +170,7 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         };
         let live = old.property(*property).map(|(value, _)| value);
         if is_unknown(property.name()) {
-            changes.push(unreadable(subject));
+            changes.push(Change::unreadable(subject, NOT_REPORTED));
         } else if live.as_ref() != Some(&wanted) {
             let cost = backend(new.deployment.platform()).cost(*property, old.deployment, new.deployment);
             let (action, note) = match cost {
@@ -183,51 +186,22 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
             });
         }
     }
-    let (unknown, known): (Vec<_>, Vec<_>) =
-        parameter_pairs(old, new, old_side).partition(|(name, ..)| is_unknown(name));
-    if let Some((first, ..)) = unknown.first() {
-        changes.push(unreadable(Subject::Setting(if unknown.len() == 1 { first } else { "*" }.to_owned())));
-    }
-    for (name, live, wanted) in known
-        .into_iter()
-        .filter(|(_, live, wanted)| live.map(|live| &live.value) != wanted.map(|wanted| &wanted.value))
-    {
-        let text = |value: Option<&ParameterValue>| value.map(|value| value.value.clone());
-        let action = match wanted.or(live).map(|value| value.parameter.change) {
-            Some(ParameterChange::Creation) => {
-                replaced_by.push(name);
-                manual("only in a new cache")
+    let mut replacing_parameter = None;
+    for change in config_changes(old, new, old_side) {
+        let name = change.subject.name().unwrap_or_default();
+        let parameter = new.parameters(name).chain(old.parameters(name)).next();
+        let how = match (&change.subject, parameter.map(|parameter| parameter.change)) {
+            _ if change.action.is_none() => None,
+            (Subject::Setting(_), Some(ParameterChange::Creation)) => {
+                replacing_parameter = replacing_parameter.or(parameter);
+                Some("only in a new cache")
             }
-            Some(ParameterChange::Reboot) => manual("at the next reboot"),
-            _ => manual("in place"),
+            (Subject::Setting(_), Some(ParameterChange::Reboot)) => Some("at the next reboot"),
+            _ => Some("in place"),
         };
-        let hazard =
-            live.zip(wanted).and_then(|(live, wanted)| hazards::hazard(name, &live.value, &wanted.value));
-        let change = changed(
-            Subject::Setting(name.to_owned()),
-            text(live),
-            text(wanted),
-            wanted.and_then(|wanted| wanted.span),
-        );
-        changes
-            .push(Change { note: hazard.map(|hazard| hazard.warning.to_owned()), ..change.action(action) });
+        changes.push(Change { action: how.map(manual), ..change });
     }
-    let (mut live, mut wanted) = (old.users(), new.users());
-    if let OldSide::Reported(_) = old_side {
-        let reason = "the service does not report it, or a spec cannot express it";
-        let hides_users = is_unknown(Property::Users.name());
-        if old.deployment.users.is_empty() && (hides_users || is_unknown(Property::Password.name())) {
-            live = if hides_users { Users::unknown(reason) } else { Users::default() };
-        } else {
-            live.origin = UsersOrigin::Reported;
-            if hides_users {
-                live.mark_incomplete(reason);
-            }
-        }
-        live.reduce_to_shown(Account::can_log_in);
-        wanted.reduce_to_shown(Account::can_log_in);
-    }
-    changes.extend(users::changes(&live, &wanted, false).into_iter().map(in_place));
+    replaced_by.extend(replacing_parameter.map(|parameter| parameter.name.as_str()));
     if let OldSide::Spec = old_side {
         changes.extend(
             replaced_by
@@ -238,46 +212,68 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
     changes
 }
 
-/// Each parameter with its old and new value, except those that only one version has and no spec sets.
-fn parameter_pairs<'d>(
-    old: Cache<'d>,
-    new: Cache<'d>,
-    old_side: OldSide<'_>,
-) -> impl Iterator<Item = (&'d str, Option<&'d ParameterValue>, Option<&'d ParameterValue>)> {
-    let all = old.managed.parameters.iter().chain(&new.managed.parameters);
-    let names: BTreeSet<&str> =
-        all.map(|value| value.parameter.name.as_str()).filter(|name| *name != "cluster-enabled").collect();
-    // An API never shows what CONFIG SET has set.
-    let is_hidden = matches!(old_side, OldSide::Reported(_))
-        && !new.deployment.platform().capabilities().reports_parameters;
-    let pairs =
-        names.into_iter().map(move |name| (name, old.managed.parameter(name), new.managed.parameter(name)));
-    pairs.filter(move |(_, live, wanted)| match (live, wanted) {
-        (Some(only), None) | (None, Some(only)) => only.span.is_some() && !is_hidden,
-        _ => true,
-    })
-}
+/// The changes of parameters and users, with the risks that they have on any platform.
+fn config_changes(old: Cache<'_>, new: Cache<'_>, old_side: OldSide<'_>) -> Vec<Change> {
+    let (Some(mut live), Some(mut wanted)) = (old.config(), new.config()) else {
+        return vec![Change::unreadable(Subject::Setting("*".to_owned()), "it has no nodes")];
+    };
+    let OldSide::Reported(is_unknown) = old_side else { return config::changes(&live, &wanted) };
+    let hides_users = is_unknown(Property::Users.name());
+    if old.deployment.users.is_empty() && (hides_users || is_unknown(Property::Password.name())) {
+        live.users = if hides_users { Users::unknown(NOT_REPORTED) } else { Users::default() };
+    } else {
+        live.users.origin = UsersOrigin::Reported;
+        if hides_users {
+            live.users.mark_incomplete(NOT_REPORTED);
+        }
+    }
+    live.users.reduce_to_shown(Account::can_log_in);
+    wanted.users.reduce_to_shown(Account::can_log_in);
 
-fn in_place(change: Change) -> Change {
-    let risk = if let Some(Action::Risky { risk, .. }) = &change.action { Some(risk.clone()) } else { None };
-    Change { note: change.note.clone().or(risk), ..change }.action(manual("in place"))
+    // Some APIs never show what CONFIG SET has set.
+    let reports_parameters = new.deployment.platform().capabilities().reports_parameters;
+    let is_compared =
+        |key: &SettingKey| reports_parameters || live.entry(key).zip(wanted.entry(key)).is_some();
+    let is_hidden = |key: &SettingKey| {
+        old.parameters(key.name())
+            .chain(new.parameters(key.name()))
+            .any(|parameter| is_unknown(&parameter.name))
+    };
+    let mut differences = cachewright_model::compare(&live, &wanted);
+    differences.settings.retain(|difference| is_compared(&difference.key) && !is_hidden(&difference.key));
+    let mut changes = config::from_differences(differences, &live, &wanted);
+    let keys: BTreeSet<&SettingKey> = live.entries().chain(wanted.entries()).map(|(key, _)| key).collect();
+    let hidden: Vec<&SettingKey> =
+        keys.into_iter().filter(|key| is_compared(key) && is_hidden(key)).collect();
+    if let Some(first) = hidden.first() {
+        let name = if hidden.len() == 1 { first.name_in(&wanted.target) } else { "*" };
+        changes.insert(0, Change::unreadable(Subject::Setting(name.to_owned()), NOT_REPORTED));
+    }
+    changes
 }
 
 /// Compares what the endpoint shows in INFO, ACL LIST and CONFIG GET. What a service never shows is left out.
 pub(super) fn compare_endpoint(
-    deployment: &Deployment,
-    node: &Node,
+    model: &Model,
+    node: &AnyNode<'_>,
     server: &ServerState,
     secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
+    let deployment = node.deployment;
     let Some(cache) = Cache::new(deployment) else { return Vec::new() };
-    let (identity, version, mut changes) = (&server.identity, cache.managed.version, Vec::new());
-    SettingsComparison { deployment, node, identity, secrets }
-        .compare(&server.known_settings(), &mut changes);
-    let is_parameter = |name: &str| name == "appendonly" || cache.managed.parameter(name).is_some();
-    changes.retain(|change| {
-        change.class.is_drift() && matches!(&change.subject, Subject::Setting(name) if is_parameter(name))
-    });
+    let (identity, version) = (&server.identity, cache.managed.version);
+    let mut live = server.config.clone();
+    let mut wanted = ServerConfig::from_node(model, node, live.target, secrets);
+    // No parameter sets it, but INFO shows it.
+    if let Some(value) = node.config().and_then(|config| config.value("appendonly")) {
+        let origin = ValueOrigin::Written(node.setting("appendonly").and_then(|setting| setting.value_span));
+        wanted.set(SettingKey::Setting("appendonly".to_owned()), vec![value.clone()], origin);
+    }
+    live.users.reduce_to_shown(|account| account.permissions.enabled);
+    wanted.users.reduce_to_shown(Account::can_log_in);
+    let mut differences = cachewright_model::compare(&live, &wanted);
+    differences.settings.retain(|difference| difference.is_certain);
+    let mut changes = config::from_differences(differences, &live, &wanted);
     if identity.engine != version.engine || !version.version.contains(identity.version) {
         let wanted = cache.property(Property::Version).map(|(text, _)| text);
         changes.push(changed(
@@ -287,11 +283,6 @@ pub(super) fn compare_endpoint(
             Some(deployment.version_span),
         ));
     }
-    let [mut listed, mut declared] =
-        users::listed_and_declared(&AnyNode::new(deployment, node), identity, &server.users, secrets);
-    listed.reduce_to_shown(|account| account.permissions.enabled);
-    declared.reduce_to_shown(Account::can_log_in);
-    changes.extend(users::changes(&listed, &declared, false));
     changes.extend(serving::compare(server));
     // Commands would be refused, or undone by the service.
     changes.into_iter().map(|change| Change { action: None, ..change }).collect()

@@ -1,17 +1,16 @@
-//! Compares a checked model with the states of servers: real ones for `drift` and `apply`, predicted ones for `diff`.
-//! Nothing here queries servers or prints.
+//! Turns differences into [`Change`]s, each with its risk and its cost: those between two configurations for `diff`,
+//! and those between running servers and a checked model for `drift` and `apply`. Nothing here queries servers or prints.
 
 pub(crate) mod certificate;
-pub(crate) mod expected;
+pub(crate) mod config;
+mod cost;
 pub(crate) mod group;
 pub(crate) mod grouping;
 pub(crate) mod hazards;
 pub(crate) mod managed;
-mod memcached;
 pub(crate) mod order;
 pub(crate) mod rules;
 pub(crate) mod secrets;
-mod sentinel;
 mod server;
 mod serving;
 mod settings;
@@ -19,6 +18,7 @@ mod totals;
 mod types;
 pub(crate) mod users;
 mod versions;
+pub(crate) mod wording;
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub(crate) use self::group::monitor::monitor_commands;
 pub(crate) use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::totals::DriftTotals;
-pub use self::types::{Action, Change, ChangeClass, Risk, Subject};
+pub use self::types::{Action, Change, ChangeClass, Hazard, Risk, Subject};
 pub(crate) use self::types::{ComparedValue, PasswordArgument, ServerCommand};
 pub(crate) use self::versions::version_warnings;
 use crate::drift::baseline::AcceptedChange;
@@ -111,26 +111,41 @@ pub(crate) fn compare_alone(
 }
 
 /// Compares a single node with the model. `group` has the checks that span nodes.
-pub(crate) fn compare_node(
+fn compare_node(
     model: &Model,
     node: &AnyNode<'_>,
     state: &NodeState,
     secrets: &SecretCache<'_>,
 ) -> Result<Vec<Change>, Error> {
     let unexpected = |identity: &Identity| Err(Error::UnknownServer(identity.to_string()));
-    let AnyNode { deployment, node } = *node;
-    match (deployment.kind, state) {
+    match (node.kind(), state) {
         (_, NodeState::Unknown(error)) => Err(error.clone()),
         (NodeKind::Server, NodeState::Server(reported)) if !reported.identity.is_sentinel => {
-            let compare =
-                if deployment.managed.is_some() { managed::compare_endpoint } else { server::compare };
-            Ok(compare(deployment, node, reported, secrets))
+            if node.deployment.managed.is_some() {
+                return Ok(managed::compare_endpoint(model, node, reported, secrets));
+            }
+            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            // A server that refuses CONFIG GET would refuse CONFIG SET too.
+            if reported.settings_error.is_some() {
+                for change in
+                    changes.iter_mut().filter(|change| matches!(change.subject, Subject::Setting(_)))
+                {
+                    change.action = None;
+                }
+            }
+            changes.extend(serving::compare(reported));
+            Ok(changes)
         }
         (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
-            Ok(sentinel::compare(model, deployment, node, reported, secrets))
+            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            if let Some(Err(error)) = &reported.observed.monitored {
+                let subject = Subject::Watch("*".to_owned());
+                changes.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
+            }
+            Ok(changes)
         }
         (NodeKind::Memcached, NodeState::Memcached(reported)) => {
-            Ok(memcached::compare(deployment, node, reported))
+            Ok(server::compare(model, node, &reported.identity, &reported.config, secrets))
         }
         (_, NodeState::Server(reported)) => unexpected(&reported.identity),
         (_, NodeState::Sentinel(reported)) => unexpected(&reported.identity),

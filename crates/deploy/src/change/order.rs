@@ -1,39 +1,36 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
-use cachewright_live::NodeState;
-use cachewright_model::{AnyNode, Topology};
+use cachewright_model::{AnyNode, NodeKind, ServerConfig, Topology};
 use cachewright_render::client_files;
 
 use super::hazards::ENABLE_AOF_FIRST;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
-/// Puts the changes of a server into an order in which each can be made. `state` is the server as it runs now.
-pub(crate) fn sort(changes: &mut Vec<Change>, old_node: &AnyNode<'_>, node: &AnyNode<'_>, state: &NodeState) {
-    let is_setting =
-        |change: &Change, name: &str| matches!(&change.subject, Subject::Setting(own) if own == name);
+/// Puts the changes of a server into an order in which each can be made. Takes the old and the new node, and their
+/// configurations.
+pub(crate) fn sort(
+    changes: &mut Vec<Change>,
+    [old_node, node]: [&AnyNode<'_>; 2],
+    [old, new]: [&ServerConfig; 2],
+) {
     for change in &mut *changes {
         // A server refuses more clients than its open file limit allows. The unit raises that limit.
-        let needs_more_files =
-            is_setting(change, "maxclients") && client_files(node) > client_files(old_node);
-        // `apply` restarts a sentinel for every change, because it does not report all of its settings.
-        let is_for_sentinel = node.deployment.is_sentinel()
-            && matches!(change.action, Some(Action::Commands(_) | Action::Risky { .. }));
-        match &mut change.action {
-            Some(Action::Risky { commands, kind: Some(_), .. }) if is_for_sentinel => commands.clear(),
-            action if needs_more_files || is_for_sentinel => *action = Some(Action::Restart),
-            _ => {}
+        if change.is_setting("maxclients") && client_files(node) > client_files(old_node) {
+            change.action = Some(Action::Restart);
+            change.hazard.take_if(|hazard| hazard.kind.is_none());
         }
-        if is_setting(change, "rename-command") {
-            change.action = Some(Action::risky_restart(None, RENAME_COMMAND_RISK));
+        // `apply` restarts a sentinel for every change, because it does not report all of its settings.
+        if new.kind == NodeKind::Sentinel && matches!(change.action, Some(Action::Commands(_))) {
+            change.action = Some(Action::Restart);
         }
     }
     let restarts = changes.iter().any(Change::needs_restart);
-    if restarts && node.config().is_some_and(|config| config.bool_equals("appendonly", true)) {
-        for change in changes.iter_mut().filter(|change| is_setting(change, "appendonly")) {
+    if restarts && new.boolean("appendonly") == Some(true) {
+        for change in changes.iter_mut().filter(|change| change.is_setting("appendonly")) {
             change.note = Some(ENABLE_AOF_FIRST.to_owned());
         }
     }
-    if restarts && let Some(risk) = restart_data_loss(node, state) {
+    if restarts && let Some(risk) = restart_data_loss(node, old) {
         let to_value = |text: &str| ComparedValue::Text(text.to_owned());
         let change = Change::new(
             Subject::Data,
@@ -41,7 +38,7 @@ pub(crate) fn sort(changes: &mut Vec<Change>, old_node: &AnyNode<'_>, node: &Any
             to_value("lost at the restart"),
             to_value("in memory only"),
         );
-        changes.push(change.action(Action::risky_restart(Risk::DataLoss, risk)));
+        changes.push(change.action(Action::Restart).risky(Risk::DataLoss, risk));
     }
     changes.sort_by_key(|change| {
         (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())
@@ -61,12 +58,10 @@ pub(crate) fn apply_rank(change: &Change) -> (u8, bool) {
 }
 
 /// Why a restart loses data, if it does.
-fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static str> {
-    match state {
-        NodeState::Server(server) => {
-            let settings = server.settings.as_ref().ok()?;
-            let saves = settings.get("appendonly") == Some(b"yes")
-                || settings.get("save").is_none_or(|save| !save.is_empty());
+fn restart_data_loss(node: &AnyNode<'_>, running: &ServerConfig) -> Option<&'static str> {
+    match running.kind {
+        NodeKind::Server => {
+            let saves = running.persists()?;
             let has_replicas = node.deployment.has_replicas();
             // A container hands over to a replica before it stops.
             let hands_over = has_replicas
@@ -78,15 +73,11 @@ fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static s
                 "this server saves nothing, so it comes back empty"
             })
         }
-        NodeState::Memcached(_) => Some("memcached comes back empty; restart one server at a time"),
-        NodeState::Sentinel(_) | NodeState::Unknown(_) => None,
+        NodeKind::Memcached => Some("memcached comes back empty; restart one server at a time"),
+        NodeKind::Sentinel => None,
     }
 }
 
 /// Settings that must be applied after the others. TLS needs its files first. `appendonly` starts a child process, and while
 /// that runs, it holds the sockets, so `bind` fails.
 const APPLY_LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];
-
-/// The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
-const RENAME_COMMAND_RISK: &str = "a server does not start if its append-only file has a command that it no longer knows; with \
-                       `appendonly yes`, run BGREWRITEAOF right before the restart";

@@ -1,230 +1,209 @@
-//! Compares the settings in `CONFIG GET` with the model, by canonical values.
+//! Describes one setting that differs: its values, its risk, and what it takes to change it.
 
-use cachewright_diagnostic::Span;
-use cachewright_live::{Identity, LiveSettings};
-use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{
-    ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, Service, SettingValue, readable_config,
+    ConfigEntry, ConfigValue, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue, ValueOrigin,
 };
-use cachewright_servers::catalog::{DirectiveFacts, Version};
-use cachewright_servers::value::{Value, parse_config_get};
+use cachewright_servers::value::Value;
 
-use super::hazards::hazard;
-use super::secrets::{SecretCache, missing_secret_reason};
-use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
+use super::hazards::{UNMONITORED, setting_hazard};
+use super::secrets::missing_secret_reason;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, ServerCommand, Subject};
 use super::users::ANONYMOUS_ACCESS_NOTE;
+use super::wording::{setting_name, setting_values};
+use super::{REPLICATION_LOGIN, cost};
 
 /// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
-pub(super) struct SettingsComparison<'s> {
-    pub(super) deployment: &'s Deployment,
-    pub(super) node: &'s Node,
-    pub(super) identity: &'s Identity,
-    pub(super) secrets: &'s SecretCache<'s>,
+/// `sentinel monitor`, whose arguments are a host, a port and the quorum.
+const MONITOR: &str = "monitor";
+
+/// Empty if the difference is not for an operator to fix, or if other changes cover it.
+pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &ServerConfig) -> Vec<Change> {
+    let comparison = SettingComparison { difference, old, new };
+    let key = &difference.key;
+    match key.primary() {
+        Some(primary) if key.name() == MONITOR => comparison.monitor_changes(primary),
+        // That a sentinel starts or stops monitoring a primary says it all.
+        Some(primary) if !(monitors(old, primary) && monitors(new, primary)) => Vec::new(),
+        None if key.name() == "replicaof" && !comparison.is_edit_of_role() => Vec::new(),
+        _ if comparison.is_running() && !difference.is_certain => {
+            comparison.unreadable().into_iter().collect()
+        }
+        _ => vec![comparison.change()],
+    }
 }
 
-impl SettingsComparison<'_> {
-    /// Adds a change for each setting that differs. Settings that the catalog does not know (of modules or patched
-    /// builds) are not compared.
-    pub(super) fn compare(&self, printed: &LiveSettings, changes: &mut Vec<Change>) {
-        // The spec has settings for another engine.
-        if self.identity.engine != self.deployment.target.engine {
-            let reason =
-                format!("not compared: the settings in the spec are for {}", self.deployment.target.engine);
-            changes.push(Change::unreadable(Subject::Setting("*".to_owned()), reason));
-            return;
-        }
-        for row in readable_config(self.deployment, self.node, self.identity.version) {
-            // Settings that depend on the replication role are covered by `group/roles.rs`.
-            if matches!(row.expected, ExpectedValue::RuntimeDependent(RuntimeFactor::Role, _)) {
-                continue;
-            }
-            changes.extend(match live_value(row.facts, printed) {
-                Some(live) => self.difference(&row, live),
-                None => unreported_setting_change(&row),
-            });
+fn monitors(config: &ServerConfig, primary: &str) -> bool {
+    config.entry(&SettingKey::sentinel(&config.target, MONITOR, Some(primary))).is_some()
+}
+
+struct SettingComparison<'c> {
+    difference: &'c SettingDifference,
+    old: &'c ServerConfig,
+    new: &'c ServerConfig,
+}
+
+impl SettingComparison<'_> {
+    /// Whether the old value is what a server has now.
+    fn is_running(&self) -> bool {
+        self.difference.old.origin == ValueOrigin::Reported
+    }
+
+    /// Whether a file names another primary. Running servers change their roles themselves, and a spec only has the
+    /// initial ones: `group/` compares those.
+    fn is_edit_of_role(&self) -> bool {
+        let SettingDifference { old, new, .. } = self.difference;
+        !self.is_running() && [old, new].iter().any(|entry| matches!(entry.origin, ValueOrigin::Written(_)))
+    }
+
+    fn subject(&self) -> Subject {
+        let name = setting_name(self.difference, self.new);
+        match self.difference.key.primary() {
+            Some(primary) => Subject::Watch(format!("{primary} {name}")),
+            None => Subject::Setting(name),
         }
     }
 
-    fn difference(&self, row: &ConfigRow<'_>, live: &[u8]) -> Option<Change> {
-        let display = |value: &Value| ComparedValue::Text(self.display(row, value));
-        let compare_value = |value: &Value| {
-            let differs = !self.equals(row, value, live);
-            differs.then(|| {
-                let action = config_set_action(row, live, value, self.identity.version);
-                setting_change(row, display(value), self.display_live(row, live), action)
-            })
+    /// What the spec sets, and a running server cannot be compared with. `None` if no server reports it.
+    fn unreadable(&self) -> Option<Change> {
+        let SettingDifference { old, new, .. } = self.difference;
+        let reason = match (&old.value, &new.value) {
+            (ConfigValue::Unknown(UnknownValue::Missing), _) if new.origin.is_configured() => {
+                "the server does not show it: its build may lack it".to_owned()
+            }
+            (ConfigValue::Secret { .. }, ConfigValue::Secret { reference: Some(reference), .. }) => {
+                missing_secret_reason(reference)
+            }
+            _ => return None,
         };
-        match &row.expected {
-            // The spec names no secret for this directive, so it should be unset on the server.
-            ExpectedValue::Value(value) if row.directive.secret => {
-                let differs = !self.equals(row, value, live);
-                let actual = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
-                differs.then(|| {
-                    // CONFIG SET would remove all passwords of the default user, and let everyone in.
-                    let resets_acl_passwords = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
-                    let action =
-                        if resets_acl_passwords { Action::Restart } else { config_set_action(row, live, value, self.identity.version) };
-                    setting_change(row, ComparedValue::Absent, actual, action)
-                })
-            }
-            ExpectedValue::Value(value) => compare_value(value),
-            ExpectedValue::Secret(reference) => self.compare_secret(row, reference, live),
-            ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
-                compare_value(value).map(|difference| match row.setting {
-                    Some(_) => difference.note(
-                        "servers report the folder with symbolic links resolved: if this is a link to it, declare the folder itself",
-                    ),
-                    None => difference,
-                })
-            }
-            ExpectedValue::RuntimeDependent(RuntimeFactor::OpenFiles, Some(value)) => {
-                compare_value(value).map(|difference| lowered_maxclients(value, live, difference))
-            }
-            // Names that the server chooses itself, and values that depend on the machine.
-            ExpectedValue::RuntimeDependent(..) => None,
+        Some(Change::unreadable(self.subject(), reason).with_span(new.origin.span()))
+    }
+
+    fn change(&self) -> Change {
+        let SettingDifference { key, old, new, .. } = self.difference;
+        let [live, wanted] = setting_values(self.difference, self.old, self.new);
+        let are_defaults = old.origin == ValueOrigin::Default && new.origin == ValueOrigin::Default;
+        if are_defaults && self.old.target.release() != self.new.target.release() {
+            // It comes with the new version, and needs no step of its own.
+            let subject = Subject::Default(setting_name(self.difference, self.new));
+            return Change::new(subject, ChangeClass::Changed, wanted, live);
+        }
+        let class = if new.origin.is_configured() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
+        let change = Change {
+            hazard: setting_hazard(self.new.kind, key, &old.value, &new.value),
+            ..Change::new(self.subject(), class, wanted, live)
+        };
+        let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
+        match key.name() {
+            "requirepass" => self.requirepass_change(change),
+            "maxclients" if self.is_running() => lowered_maxclients(old, new, change),
+            "dir" if self.is_running() && new.origin.is_configured() => change.note(
+                "servers report the directory with symbolic links resolved: if this is a link to it, declare the \
+                 directory itself",
+            ),
+            name if REPLICATION_LOGIN.contains(&name) && !self.is_running() && change.hazard.is_none() => change
+                .note("the primary must accept this login first: let all servers accept both, then change this"),
+            _ => change,
         }
     }
 
-    fn equals(&self, row: &ConfigRow<'_>, value: &Value, live: &[u8]) -> bool {
-        let (engine, version) = (self.identity.engine, self.identity.version);
-        let printed = value.to_config_get(row.directive, version);
-        if printed == live {
-            return true;
-        }
-        let read = |bytes: &[u8]| parse_config_get(row.directive, engine, version, bytes);
-        matches!((read(&printed), read(live)), (Some(wanted), Some(live)) if wanted == live)
-    }
-
-    fn display_live(&self, row: &ConfigRow<'_>, live: &[u8]) -> ComparedValue {
-        let value = parse_config_get(row.directive, self.identity.engine, self.identity.version, live);
-        ComparedValue::Text(match value {
-            Some(value) => self.display(row, &value),
-            None => String::from_utf8_lossy(live).into_owned(),
-        })
-    }
-
-    /// Formats a value for reports. Keyspace events are shown as servers print them, abbreviated with `A`.
-    fn display(&self, row: &ConfigRow<'_>, value: &Value) -> String {
-        match value {
-            Value::Events(_) => {
-                let printed = value.to_config_get(row.directive, self.identity.version);
-                String::from_utf8_lossy(&printed).into_owned()
+    fn requirepass_change(&self, mut change: Change) -> Change {
+        // With an ACL file, that controls access.
+        let has_acl_file = self.new.text("aclfile").is_some();
+        match (&self.difference.old.value, &self.difference.new.value) {
+            // CONFIG SET would remove all passwords of the default user, and let everyone in.
+            (_, ConfigValue::Unset) if has_acl_file => {
+                Change { hazard: None, ..change.action(Action::Restart) }
             }
-            value => value.to_string(),
-        }
-    }
-
-    fn compare_secret(&self, row: &ConfigRow<'_>, reference: &SecretRef, live: &[u8]) -> Option<Change> {
-        let is_set = !live.is_empty();
-        match self.secrets.get(reference) {
-            Some(wanted) if wanted.0 == live => None,
-            // If no password is set, the server differs whatever the secret is.
-            None if is_set => {
-                let subject = Subject::Setting(row.facts.name.to_owned());
-                Some(Change::unreadable(subject, missing_secret_reason(reference)).with_span(span(row)))
-            }
-            _ => {
-                let set = ServerCommand::new(["CONFIG", "SET", row.facts.name]).password("", reference);
-                // With declared users, the ACL file controls access.
-                if row.directive.name == "requirepass" && !is_set && self.deployment.users.is_empty() {
-                    return Some(missing_requirepass(row, set));
+            (ConfigValue::Unset, _) if !has_acl_file => {
+                if let Some(Action::Commands(commands)) = &mut change.action {
+                    for command in commands {
+                        command.skip_auth = true;
+                    }
                 }
-                let action = guarded_action(row, "", "a password", set);
-                let actual = if is_set { ComparedValue::Secret } else { ComparedValue::Absent };
-                Some(setting_change(row, ComparedValue::Secret, actual, action))
+                let warning = "clients that send no password can then no longer connect";
+                change.hazard = Some(Hazard::new(Risk::Lockout, warning).for_user(DEFAULT_USER));
+                change.allows_anonymous_access = true;
+                if self.is_running() { change.note(ANONYMOUS_ACCESS_NOTE) } else { change }
             }
+            _ => change,
+        }
+    }
+
+    /// Whether a sentinel monitors a primary at all, at which address, and with which quorum.
+    fn monitor_changes(&self, primary: &str) -> Vec<Change> {
+        let SettingDifference { old, new, .. } = self.difference;
+        let change = |subject: String, wanted, live| {
+            Change::new(Subject::Watch(subject), ChangeClass::Changed, wanted, live)
+                .with_span(new.origin.span())
+        };
+        let text = ComparedValue::Text;
+        match (MonitorLine::new(old), MonitorLine::new(new)) {
+            (Some(before), Some(after)) => {
+                let mut changes = Vec::new();
+                if before.quorum != after.quorum {
+                    let set = Action::command(["SENTINEL", "SET", primary, "quorum", &after.quorum]);
+                    let quorum = change(format!("{primary} quorum"), text(after.quorum), text(before.quorum));
+                    changes.push(quorum.action(set));
+                }
+                if before.address != after.address && self.is_edit_of_role() {
+                    let address =
+                        change(format!("{primary} address"), text(after.address), text(before.address));
+                    changes.push(address.action(Action::Restart));
+                }
+                changes
+            }
+            (Some(before), None) if new.value == ConfigValue::Unset => {
+                let remove = Action::Commands(vec![ServerCommand::new(["SENTINEL", "REMOVE", primary])]);
+                let removed = change(primary.to_owned(), ComparedValue::Absent, text(before.address));
+                let removed = Change { class: ChangeClass::NotInSpec, ..removed };
+                vec![removed.action(remove).risky(Risk::Lockout, UNMONITORED)]
+            }
+            // `SENTINEL MONITOR` needs the current primary, which `group/monitor.rs` finds.
+            _ if self.is_running() => Vec::new(),
+            (None, _) if old.value == ConfigValue::Unset => {
+                let added = change(primary.to_owned(), text("watched".to_owned()), ComparedValue::Absent);
+                vec![added.action(Action::Restart)]
+            }
+            _ => vec![self.change()],
         }
     }
 }
 
-/// A server without the password that it should have; the command sets it.
-fn missing_requirepass(row: &ConfigRow<'_>, set: ServerCommand) -> Change {
-    let action = Action::Risky {
-        kind: Some(Risk::Lockout),
-        risk: "clients that send no password can then no longer connect. See who is connected".to_owned(),
-        user: Some("default".to_owned()),
-        commands: vec![ServerCommand { skip_auth: true, ..set }],
-    };
-    let difference =
-        setting_change(row, ComparedValue::Secret, ComparedValue::Absent, action).note(ANONYMOUS_ACCESS_NOTE);
-    Change { allows_anonymous_access: true, ..difference }
+/// The arguments of `sentinel monitor`, in their canonical form.
+struct MonitorLine {
+    /// The host and the port.
+    address: String,
+    quorum: String,
 }
 
-fn setting_change(row: &ConfigRow<'_>, wanted: ComparedValue, live: ComparedValue, action: Action) -> Change {
-    let class = if row.setting.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
-    let subject = Subject::Setting(row.facts.name.to_owned());
-    Change::new(subject, class, wanted, live).action(action).with_span(span(row))
-}
-
-/// The live value of a directive, under any of its names.
-fn live_value<'p>(facts: &DirectiveFacts, printed: &'p LiveSettings) -> Option<&'p [u8]> {
-    facts.names().find_map(|name| printed.get(name))
-}
-
-/// A setting that the server does not show, although its version has it.
-fn unreported_setting_change(row: &ConfigRow<'_>) -> Option<Change> {
-    let setting = row.setting?;
-    let subject = Subject::Setting(row.facts.name.to_owned());
-    let wanted = match &setting.value {
-        SettingValue::Value(value) if !setting.is_secret() => ComparedValue::Text(value.to_string()),
-        _ => ComparedValue::Secret,
-    };
-    let mut difference =
-        Change::new(subject, ChangeClass::Unreadable, wanted, ComparedValue::Absent).with_span(span(row));
-    difference.note = Some("the server does not show it: its build may lack it".to_owned());
-    Some(difference)
+impl MonitorLine {
+    /// `None` also if the line must not be shown.
+    fn new(entry: &ConfigEntry) -> Option<Self> {
+        let (Some(Value::Args(args)), false) = (entry.value.known(), entry.is_confidential) else {
+            return None;
+        };
+        let [host, port, quorum] = args.as_slice() else { return None };
+        let [host, port, quorum] = [host, port, quorum].map(|arg| String::from_utf8_lossy(arg));
+        Some(MonitorLine { address: format!("{host} {port}"), quorum: quorum.into_owned() })
+    }
 }
 
 /// `maxclients` is capped at startup to the open file limit minus 32 (`CONFIG_MIN_RESERVED_FDS`
 /// and `adjustOpenFilesLimit`, server.c). Servers do not report this. It is assumed if the limit would be a usual one:
 /// a power of two or a multiple of 1000.
-fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change {
-    let live: Option<u32> = std::str::from_utf8(live).ok().and_then(|text| text.parse().ok());
-    let (Value::Integer(wanted), Some(live)) = (wanted, live) else { return difference };
+fn lowered_maxclients(live: &ConfigEntry, wanted: &ConfigEntry, change: Change) -> Change {
+    let number = |entry: &ConfigEntry| u32::try_from(entry.value.known()?.as_number()?).ok();
+    let (Some(live), Some(wanted)) = (number(live), number(wanted)) else { return change };
     let limit = u64::from(live) + Service::RESERVED_FDS;
     let is_usual = limit >= MIN_USUAL_FILE_LIMIT && (limit.is_power_of_two() || limit.is_multiple_of(1000));
-    if i128::from(live) < *wanted && is_usual {
-        let note = format!(
-            "the server lowered it at its start because it may open only {limit} files; raise this limit and restart the server"
-        );
-        return Change { class: ChangeClass::Expected, action: Some(Action::Restart), ..difference }
-            .note(note);
+    if live >= wanted || !is_usual {
+        return change;
     }
-    difference
-}
-
-/// How to set the wanted value.
-fn config_set_action(row: &ConfigRow<'_>, live: &[u8], wanted: &Value, version: Version) -> Action {
-    let Ok(printed) = String::from_utf8(wanted.to_config_get(row.directive, version)) else {
-        return Action::Restart;
-    };
-    // CONFIG SET accepts sizes with units.
-    let argument = if matches!(wanted, Value::Bytes(_)) { wanted.to_string() } else { printed.clone() };
-    let command = ServerCommand::new(["CONFIG", "SET", row.facts.name, &argument]);
-    guarded_action(row, &String::from_utf8_lossy(live), &printed, command)
-}
-
-/// Settings that a running server can disable, but not enable ("cannot be enabled at runtime", Redis 8.10.2).
-const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
-
-/// A command if the setting can be changed at runtime, and a check first if the change is not safe.
-fn guarded_action(row: &ConfigRow<'_>, live: &str, wanted: &str, command: ServerCommand) -> Action {
-    let is_refused = DISABLE_ONLY.contains(&row.facts.name) && wanted == "yes";
-    let at_runtime = row.facts.runtime && !row.facts.protected && !is_refused;
-    let commands = if at_runtime { vec![command] } else { Vec::new() };
-    match hazard(row.directive.name, live, wanted) {
-        Some(hazard) => {
-            Action::Risky { kind: hazard.kind, risk: hazard.warning.to_owned(), user: None, commands }
-        }
-        None if at_runtime => Action::Commands(commands),
-        None => Action::Restart,
-    }
-}
-
-/// Where the spec sets the value.
-fn span(row: &ConfigRow<'_>) -> Option<Span> {
-    let setting = row.setting?;
-    setting.value_span.or_else(|| setting.origin.span())
+    let note = format!(
+        "the server lowered it at its start because it may open only {limit} files; raise this limit and restart the server"
+    );
+    Change { class: ChangeClass::Expected, hazard: None, ..change }.action(Action::Restart).note(note)
 }

@@ -32,6 +32,8 @@ pub enum Subject {
     Certificate,
     Topology,
     Setting(String),
+    /// A module, by the name of its file.
+    Module(String),
     /// An ACL user.
     User(String),
     /// The passwords of an ACL user.
@@ -71,6 +73,7 @@ impl Subject {
             Subject::Default(name)
             | Subject::File(name)
             | Subject::Keyspace(name)
+            | Subject::Module(name)
             | Subject::Password(name)
             | Subject::Slots(name)
             | Subject::UnknownNode(name)
@@ -90,6 +93,7 @@ impl fmt::Display for Subject {
             Subject::Runtime(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
             Subject::Keyspace(name) => write!(f, "keyspace {name}"),
+            Subject::Module(name) => write!(f, "module {name}"),
             Subject::Slots(slots) => write!(f, "slots {slots}"),
             Subject::UnknownNode(address) => write!(f, "node at {address}"),
             Subject::Watch(name) => write!(f, "watch {name}"),
@@ -143,14 +147,23 @@ impl ChangeClass {
     }
 }
 
-/// One side of a difference.
+/// One side of a difference, as reports show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ComparedValue {
+    /// Only for printing. Risks and costs are decided on the typed values, before this text is made.
     Text(String),
     /// A secret, which is never shown.
     Secret,
+    /// A secret of a spec that is compared with another spec.
+    Reference(SecretRef),
     Absent,
     Unknown,
+}
+
+impl ComparedValue {
+    pub(crate) fn is_secret(&self) -> bool {
+        matches!(self, ComparedValue::Secret | ComparedValue::Reference(_))
+    }
 }
 
 impl fmt::Display for ComparedValue {
@@ -159,6 +172,7 @@ impl fmt::Display for ComparedValue {
             ComparedValue::Text(text) if text.is_empty() => f.write_str("\"\""),
             ComparedValue::Text(text) => f.write_str(text),
             ComparedValue::Secret => f.write_str("(secret)"),
+            ComparedValue::Reference(reference) => write!(f, "{reference}"),
             ComparedValue::Absent => f.write_str("(none)"),
             ComparedValue::Unknown => f.write_str("(unknown)"),
         }
@@ -189,22 +203,33 @@ pub enum Risk {
     Unchecked,
 }
 
-/// How to fix a difference.
+/// What can go wrong with a change. It is the same on every platform, and whether the change is made by a command or
+/// by a restart.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hazard {
+    /// `None` if the order of `apply`'s steps prevents the harm, or if there is little.
+    pub kind: Option<Risk>,
+    /// What can happen, and what to check first.
+    pub warning: String,
+    /// The user whose clients may be disconnected.
+    pub user: Option<String>,
+}
+
+impl Hazard {
+    pub(crate) fn new(kind: impl Into<Option<Risk>>, warning: impl Into<String>) -> Self {
+        Hazard { kind: kind.into(), warning: warning.into(), user: None }
+    }
+
+    pub(crate) fn for_user(self, name: &str) -> Self {
+        Hazard { user: Some(name.to_owned()), ..self }
+    }
+}
+
+/// How to fix a difference. If the change has a [`Hazard`], that must be checked first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Commands for the running server, in this order. They are safe in its current state.
+    /// Commands for the running server, in this order.
     Commands(Vec<ServerCommand>),
-    /// Commands, or a restart if there are none, that could lose data or drop connections.
-    Risky {
-        /// `None` if the order of `apply`'s steps prevents the harm, or if there is little.
-        kind: Option<Risk>,
-        /// What can happen, and what to check first.
-        risk: String,
-        /// The user whose clients may be disconnected.
-        user: Option<String>,
-        /// What to run after the check.
-        commands: Vec<ServerCommand>,
-    },
     /// A restart with the rendered file.
     Restart,
     /// Instructions for a person.
@@ -217,11 +242,6 @@ impl Action {
     /// One command without a password.
     pub(super) fn command<const N: usize>(words: [&str; N]) -> Self {
         Action::Commands(vec![ServerCommand::new(words)])
-    }
-
-    /// A restart with a risk to check first.
-    pub(crate) fn risky_restart(kind: impl Into<Option<Risk>>, risk: &str) -> Self {
-        Action::Risky { kind: kind.into(), risk: risk.to_owned(), user: None, commands: Vec::new() }
     }
 }
 
@@ -278,6 +298,7 @@ pub struct Change {
     pub live: ComparedValue,
     /// How to fix it, or `None` if there is nothing to do.
     pub action: Option<Action>,
+    pub hazard: Option<Hazard>,
     /// Where the spec sets the wanted value.
     pub span: Option<Span>,
     pub note: Option<String>,
@@ -300,6 +321,7 @@ impl Change {
             wanted,
             live,
             action: None,
+            hazard: None,
             span: None,
             note: None,
             allows_anonymous_access: false,
@@ -308,14 +330,16 @@ impl Change {
     }
 
     pub(crate) fn needs_restart(&self) -> bool {
-        match &self.action {
-            Some(Action::Restart) => true,
-            // Removed servers are not restarted, and keyspaces change in the application.
-            Some(Action::Risky { commands, .. }) => {
-                commands.is_empty() && !matches!(self.subject, Subject::Server | Subject::Keyspace(_))
-            }
-            _ => false,
-        }
+        self.action == Some(Action::Restart)
+    }
+
+    pub(crate) fn is_setting(&self, name: &str) -> bool {
+        matches!(&self.subject, Subject::Setting(own) if own == name)
+    }
+
+    /// The kind of harm that `apply` needs `--accept` for.
+    pub fn risk(&self) -> Option<Risk> {
+        self.hazard.as_ref()?.kind
     }
 
     /// Something that could not be read or compared, and why.
@@ -327,6 +351,12 @@ impl Change {
     #[must_use]
     pub(crate) fn action(mut self, action: Action) -> Self {
         self.action = Some(action);
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn risky(mut self, kind: impl Into<Option<Risk>>, warning: impl Into<String>) -> Self {
+        self.hazard = Some(Hazard::new(kind, warning));
         self
     }
 

@@ -7,9 +7,9 @@ use cachewright_diagnostic::{Diagnostic, Level, Rule, pluralize};
 use cachewright_lint::check_running_release;
 use cachewright_live::{NodeState, ServerState};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Model};
-
-use cachewright_servers::catalog::{Engine, Target, Version, directive, supported_minors};
+use cachewright_model::{AnyNode, ConfigValue, Model};
+use cachewright_servers::catalog::{Engine, Target, Version, supported_minors};
+use cachewright_servers::value::Value;
 
 /// A warning for each version with serious known vulnerabilities, and for each with settings that the catalog lacks.
 pub(crate) fn version_warnings(
@@ -73,13 +73,16 @@ fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target
 
 /// Whether a setting that is off by default is on.
 fn is_setting_enabled(server: &ServerState, name: &str) -> bool {
-    let value = server.settings.as_ref().ok().and_then(|settings| settings.get(name));
-    value.is_some_and(|value| !matches!(value, b"" | b"0" | b"no"))
+    match server.config.setting(name).value {
+        ConfigValue::Known(Value::Bool(is_on)) => is_on,
+        ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
+        ConfigValue::Known(value) => value.as_number() != Some(0) && value.as_enum() != Some("no"),
+        _ => false,
+    }
 }
 
 /// The number of settings that the catalog lacks, if the version is newer than all in the catalog.
 fn count_unknown_settings(target: &Target, version: Version, server: &ServerState) -> usize {
     let is_known = supported_minors(target).last().is_none_or(|newest| version <= newest.range.last);
-    let Ok(settings) = &server.settings else { return 0 };
-    if is_known { 0 } else { settings.names().filter(|name| directive(target, name).is_none()).count() }
+    if is_known { 0 } else { server.config.entries().filter(|(key, _)| !key.is_known(target)).count() }
 }

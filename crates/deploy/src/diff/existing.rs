@@ -1,22 +1,17 @@
-//! Compares servers that have no spec. Both sides are imported, and the changes between the imported specs are then
-//! traced back to the user's files.
+//! Compares servers that have no spec. Their configurations are read from their files. Both sides are also imported,
+//! which pairs the servers and shows their topology.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Provenance, Sources, Span, Syntax};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{AnyNode, Checked, Model, Origin, SettingValue};
+use cachewright_model::{AnyNode, Checked, Model, ServerConfig};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
-use cachewright_servers::catalog::directive;
-use cachewright_servers::catalog::memcached::{option, option_by_short_flag};
 
-use super::runtime::{DATA_MOVES, RuntimePart};
-use super::{Diff, DiffSide, diff_with};
+use super::runtime::RuntimePart;
+use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
 use crate::change::hazards::ENABLE_AOF_FIRST;
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
-
-/// A spec has no setting for these, so they are compared as written.
-const STRUCTURAL_DIRECTIVES: [&str; 3] = ["rename-command", "sentinel rename-command", "replicaof"];
+use crate::change::{Action, Change, ComparedValue, Subject};
 
 /// Existing servers with the spec that was imported from them.
 pub struct ImportedSide {
@@ -24,27 +19,27 @@ pub struct ImportedSide {
     pub model: Checked<Model>,
     /// The index in `stack.servers` by [`AnyNode::name`]. Other nodes are placeholders.
     pub nodes: BTreeMap<String, usize>,
-    /// Directives that the spec does not reproduce. They are compared as written.
-    pub lost_directives: BTreeSet<String>,
+    /// What the files of each server say, by its index in `stack.servers`.
+    pub configs: BTreeMap<usize, ServerConfig>,
 }
 
 /// The spans of the changes point into the files of `new`.
 pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) -> Diff<'m> {
-    let side = |side: &'m ImportedSide| DiffSide { model: &side.model, files: &[] };
-    let mut diff = diff_with(side(old), side(new), &|old_node, new_node, changes| match (
-        old.server(old_node),
-        new.server(new_node),
-    ) {
-        (Some(old), Some(new)) => trace_changes(&old, &new, changes),
-        _ => changes.clear(),
-    });
+    let compare_nodes = |old_node: &AnyNode<'m>, node: &AnyNode<'m>| {
+        let changes = match (old.server(old_node), new.server(node)) {
+            (Some(old), Some(new)) => server_changes(&old, &new),
+            (Some(_), None) => return nodes::removed(*old_node),
+            (None, Some(_)) => return nodes::added(*node),
+            (None, None) => Vec::new(),
+        };
+        NodeDiff { node: *node, changes, reported: Vec::new() }
+    };
+    let mut diff = diff_with(&old.model, &new.model, Vec::new(), &compare_nodes);
     diff.nodes.retain(|entry| new.server(&entry.node).or(old.server(&entry.node)).is_some());
     for entry in &mut diff.nodes {
         let server = new.server(&entry.node);
         for change in &mut entry.changes {
-            change.span = server.as_ref().map(|server| server.span_of(&change.subject));
-            // These steps use the scripts that are rendered from a spec.
-            change.action.take_if(|action| matches!(action, Action::Manual(_)));
+            change.span = server.as_ref().map(|server| server.span_of(change));
         }
     }
     // Files do not say which shard has which slots.
@@ -55,43 +50,13 @@ pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) ->
     diff
 }
 
-fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &mut Vec<Change>) {
-    let is_edited = |name: &str| old.words(name) != new.words(name);
-    // A spec derives paths and addresses from names that import makes up.
-    let is_derived = |name: &str| {
-        [old, new]
-            .iter()
-            .filter_map(|server| server.node.setting(name))
-            .any(|setting| matches!(setting.origin, Origin::Derived(..)))
-    };
-    changes.retain(|change| match &change.subject {
-        Subject::Setting(name) if is_derived(name) => is_edited(name),
-        Subject::User(_) | Subject::Password(_) => true,
-        Subject::Server => false,
-        _ => new.server.kind != ConfigKind::Acl,
-    });
-    let lost = old.side.lost_directives.union(&new.side.lost_directives).map(String::as_str);
-    // The comparison of specs only sees a sentinel's general settings in its rendered file.
-    let sentinels = [old.server, new.server].into_iter().filter(|server| server.kind == ConfigKind::Sentinel);
-    let mut general: BTreeSet<String> = sentinels
-        .flat_map(ExistingServer::lines)
-        .map(|(_, line)| line.lowercase_name().to_string())
-        .collect();
-    for name in changes.iter().filter_map(|change| directive_name(&change.subject)) {
-        general.remove(&name);
+fn server_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>) -> Vec<Change> {
+    let servers = ServerPair::new([&old.node, &new.node], [old.config.clone(), new.config.clone()]);
+    let mut changes = servers.changes();
+    if new.server.kind == ConfigKind::Acl {
+        changes.retain(|change| matches!(change.subject, Subject::User(_)));
     }
-    general.remove("sentinel");
-    for name in lost
-        .chain(STRUCTURAL_DIRECTIVES)
-        .chain(general.iter().map(String::as_str))
-        .filter(|name| is_edited(name))
-    {
-        let subject = Subject::Setting(name.to_owned());
-        changes.retain(|change| change.subject != subject);
-        let change = Change::new(subject, ChangeClass::Changed, new.written(name), old.written(name));
-        changes.push(change.action(Action::Restart));
-    }
-    for change in &mut *changes {
+    for change in &mut changes {
         adapt(change, old, new);
     }
     if let Some((old, new)) = old.runtime().zip(new.runtime()) {
@@ -101,78 +66,44 @@ fn trace_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>, changes: &m
             .filter(|part| !(has_new_version && matches!(part, RuntimePart::Image)));
         changes.extend(parts.filter_map(|part| part.change(old, new)));
     }
+    servers.sort(&mut changes);
+    changes
 }
 
+/// Adapts a change to the place that sets it.
 fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>) {
     if let Some(Action::Edit(_, syntax)) = &mut change.action {
         *syntax = new.sources().syntax(Some(new.server.start_span()));
     }
-    // Import makes up the names of the secrets.
-    if let Some(access) = &mut change.access {
-        for password in access.added_passwords.iter_mut().chain(&mut access.removed_passwords) {
-            password.reference = None;
-        }
+    // Nothing guards the next start of such a server, as start.sh does for ours.
+    if change.is_setting("appendonly") && new.config.boolean("appendonly") == Some(true) {
+        change.note = Some(ENABLE_AOF_FIRST.to_owned());
     }
-    let Some(name) = directive_name(&change.subject) else { return };
-    for (value, server) in [(&mut change.live, old), (&mut change.wanted, new)] {
-        let is_secret =
-            server.node.setting(&name).is_some_and(|set| matches!(set.value, SettingValue::Secret(_)));
-        let is_login = matches!(&change.subject, Subject::Watch(option) if option.ends_with("-pass"));
-        if is_secret
-            || is_login && *value != ComparedValue::Absent
-            || matches!(change.subject, Subject::Password(_))
-        {
-            *value = ComparedValue::Secret;
-        }
-    }
-    let is_password = [&change.live, &change.wanted].contains(&&ComparedValue::Secret);
-    let is_hidden = !is_password && (old.is_confidential(&name) || new.is_confidential(&name));
+    let is_user = matches!(change.subject, Subject::User(_));
+    let is_hidden = is_user && (old.has_confidential_users() || new.has_confidential_users());
     if is_hidden {
         (change.live, change.wanted) = (ComparedValue::Unknown, ComparedValue::Unknown);
-        change.access = None;
+        (change.access, change.note) = (None, None);
     }
-    // A new command line means a new container or process. The commands would also show hidden values.
-    if is_hidden || old.is_flag(&name) || new.is_flag(&name) {
-        match &mut change.action {
-            Some(Action::Risky { commands, .. }) => commands.clear(),
-            action => *action = Some(Action::Restart),
-        }
-    }
-    match name.as_str() {
-        "sentinel" if matches!(change.action, None | Some(Action::Manual(_))) => {
-            change.action = Some(Action::Restart);
-        }
-        "dir" => change.action = Some(Action::risky_restart(Risk::DataLoss, DATA_MOVES)),
-        "appendonly" if new.words(&name).last().is_some_and(|word| word.eq_ignore_ascii_case("yes")) => {
-            change.note = Some(ENABLE_AOF_FIRST.to_owned());
-        }
-        _ => {}
-    }
-}
-
-/// The directive that sets what a change is about.
-fn directive_name(subject: &Subject) -> Option<String> {
-    match subject {
-        Subject::Setting(name) => Some(name.clone()),
-        Subject::User(_) | Subject::Password(_) => Some("user".to_owned()),
-        Subject::Watch(_) => Some("sentinel".to_owned()),
-        _ => None,
+    // A new command line means a new container or process. The commands would also show hidden rules.
+    let needs_restart = is_hidden || old.is_flag(&change.subject) || new.is_flag(&change.subject);
+    if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
+        change.action = Some(Action::Restart);
     }
 }
 
 struct ImportedServer<'m> {
     side: &'m ImportedSide,
     server: &'m ExistingServer,
+    config: &'m ServerConfig,
     node: AnyNode<'m>,
 }
 
 impl ImportedSide {
     fn server<'m>(&'m self, node: &AnyNode<'m>) -> Option<ImportedServer<'m>> {
-        Some(ImportedServer {
-            side: self,
-            server: &self.stack.servers[*self.nodes.get(&node.name())?],
-            node: *node,
-        })
+        let index = self.nodes.get(&node.name())?;
+        let (server, config) = (self.stack.servers.get(*index)?, self.configs.get(index)?);
+        Some(ImportedServer { side: self, server, config, node: *node })
     }
 }
 
@@ -185,26 +116,12 @@ impl ImportedServer<'_> {
         Some((self.server.runtime.as_ref()?, self.sources()))
     }
 
-    /// The lines that set a directive or memcached option, under any of its names. Their spans are not resolved.
-    fn lines(&self, name: &str) -> Vec<Span> {
-        let canonical = |written: &str| {
-            let name = written.trim_start_matches('-').split(['=', ' ']).next().unwrap_or_default();
-            let known = match self.server.kind {
-                ConfigKind::Memcached => option(name)
-                    .or_else(|| option_by_short_flag(name.chars().next()?))
-                    .map(|option| option.name),
-                _ => directive(self.node.target(), name).map(|directive| directive.name),
-            };
-            known.map_or_else(|| name.to_lowercase(), str::to_owned)
-        };
-        let wanted = canonical(name);
-        let lines = self.server.lines().filter(|(_, line)| canonical(&line.name.to_string_lossy()) == wanted);
-        let lines = lines.filter(|(_, line)| !name.contains(' ') || line.setting_name() == name);
+    /// The lines that declare users. Their spans are not resolved.
+    fn user_lines(&self) -> Vec<Span> {
+        let lines = self.server.lines().filter(|(_, line)| line.has_name("user"));
         let mut spans: Vec<Span> =
             lines.map(|(source, line)| Sources::span(source, line.span().range())).collect();
-        if name == "user"
-            && let Some((id, file)) = &self.server.acl_file
-        {
+        if let Some((id, file)) = &self.server.acl_file {
             for (_, user) in file.users() {
                 spans.push(self.sources().line_span(Sources::span(*id, user.name.span.range())));
             }
@@ -212,42 +129,30 @@ impl ImportedServer<'_> {
         spans
     }
 
-    fn words(&self, name: &str) -> Vec<&str> {
-        // The name may be an alias. For memcached, it can include the value.
-        let skipped = usize::from(self.server.kind != ConfigKind::Memcached);
-        self.lines(name)
-            .into_iter()
-            .flat_map(|span| self.sources().slice(span).split_whitespace().skip(skipped))
-            .collect()
+    fn has_confidential_users(&self) -> bool {
+        self.user_lines().iter().any(|span| self.sources().mapped(*span).has(Provenance::Confidential))
     }
 
-    /// Only addresses are shown: any other line may have a password.
-    fn written(&self, name: &str) -> ComparedValue {
-        match self.words(name) {
-            _ if !["replicaof", "port", "tls-port", "bind"].contains(&name) => ComparedValue::Unknown,
-            words if words.is_empty() => ComparedValue::Absent,
-            words if words.iter().any(|word| word.contains('@')) => ComparedValue::Unknown,
-            words => ComparedValue::Text(words.join(" ")),
-        }
+    /// Whether the command line sets it, rather than a file.
+    fn is_flag(&self, subject: &Subject) -> bool {
+        let spans = match subject {
+            Subject::Setting(name) => Vec::from_iter(self.config.setting(name).origin.span()),
+            Subject::User(_) => self.user_lines(),
+            _ => Vec::new(),
+        };
+        spans.iter().any(|span| self.sources().get(span.source).syntax == Syntax::ServerFlags)
     }
 
-    fn is_flag(&self, name: &str) -> bool {
-        self.lines(name).iter().any(|span| self.sources().get(span.source).syntax == Syntax::ServerFlags)
-    }
-
-    fn is_confidential(&self, name: &str) -> bool {
-        matches!(name, "rename-command" | "loadmodule")
-            || self.lines(name).iter().any(|span| self.sources().mapped(*span).has(Provenance::Confidential))
-    }
-
-    fn span_of(&self, subject: &Subject) -> Span {
-        let span = match subject {
+    fn span_of(&self, change: &Change) -> Span {
+        let span = match &change.subject {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
-            Subject::Runtime(_) => {
+            subject @ Subject::Runtime(_) => {
                 let part = RuntimePart::ALL.into_iter().find(|part| part.subject() == *subject);
                 part.zip(self.runtime()).and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
             }
-            _ => directive_name(subject).and_then(|name| self.lines(&name).pop()),
+            Subject::User(_) => self.user_lines().pop(),
+            Subject::Setting(_) | Subject::Watch(_) | Subject::Module(_) => change.span,
+            _ => None,
         };
         self.sources().resolve(span.unwrap_or(self.server.declaration.span))
     }

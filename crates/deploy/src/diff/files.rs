@@ -1,11 +1,10 @@
-//! Changes that only rendered files show: units, kernel settings, and directives that servers do not report.
+//! Changes that only rendered files show: units and kernel settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::{AnyNode, NodeId};
 use cachewright_render::{Artifact, MANIFEST};
-use cachewright_servers::catalog::{Engine, Target, directive};
-use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::catalog::{Engine, Target};
 
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -41,7 +40,7 @@ pub(super) fn for_node<'m>(
     files.get(&(node.group_dir(), Some(node.id()))).cloned().unwrap_or_default()
 }
 
-/// Adds the file differences that `changes` does not cover yet, and the list of changed files.
+/// Adds the changes of units and kernel settings, and the list of changed files.
 pub(super) fn add_file_changes(
     old: &FilesByName<'_>,
     new: &FilesByName<'_>,
@@ -65,10 +64,6 @@ pub(super) fn add_file_changes(
                 changes.extend(changed.map(|change| change.action(action)));
             }
             SYSTEMD_UNIT => changes.extend(line_change()),
-            "redis.conf" | "valkey.conf" | "sentinel.conf" => {
-                let found = changed_directives(&old_file.bytes, &file.bytes, target, changes);
-                changes.extend(found);
-            }
             _ => {}
         }
     }
@@ -129,64 +124,4 @@ fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
     [removed, added].map(|lines| {
         if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
     })
-}
-
-/// The changed directives of a configuration that are not among the changes yet.
-fn changed_directives(old: &[u8], new: &[u8], target: &Target, reported: &[Change]) -> Vec<Change> {
-    let (old, new) = (args_by_directive(old, target), args_by_directive(new, target));
-    // When a sentinel starts or stops monitoring a primary, that one change covers all lines about the primary.
-    let is_reported = |name: &str, lines: &[String]| {
-        reported
-            .iter()
-            .filter_map(|change| change.subject.name())
-            .any(|subject| subject.split(' ').any(|word| canonical_name(target, word) == name))
-            || lines.iter().all(|line| {
-                let master_name = line.split(' ').next().unwrap_or_default();
-                reported.iter().any(|change| change.subject == Subject::Watch(master_name.to_owned()))
-            })
-    };
-    let to_value = |lines: &[String]| {
-        if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
-    };
-    let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let mut changes = Vec::new();
-    for name in names {
-        let [old_lines, new_lines] =
-            [&old, &new].map(|all| all.get(name).map(Vec::as_slice).unwrap_or_default());
-        let changed: Vec<String> = old_lines
-            .iter()
-            .chain(new_lines)
-            .filter(|line| !(old_lines.contains(line) && new_lines.contains(line)))
-            .cloned()
-            .collect();
-        if old_lines != new_lines && name != "monitor" && !is_reported(name, &changed) {
-            let change = Change::new(
-                Subject::Setting(name.clone()),
-                ChangeClass::Changed,
-                to_value(new_lines),
-                to_value(old_lines),
-            );
-            changes.push(change.action(Action::Restart));
-        }
-    }
-    changes
-}
-
-/// The arguments of each directive, by name. `sentinel OPTION` lines are keyed by `OPTION`.
-fn args_by_directive(bytes: &[u8], target: &Target) -> BTreeMap<String, Vec<String>> {
-    let document = ConfDoc::parse(bytes);
-    let mut all = BTreeMap::<String, Vec<String>>::new();
-    for (_, line) in document.directives() {
-        let text = String::from_utf8_lossy(document.bytes(line.span())).into_owned();
-        let (name, rest) = text.split_once(' ').unwrap_or((&text, ""));
-        let (name, rest) =
-            if name == "sentinel" { rest.split_once(' ').unwrap_or((rest, "")) } else { (name, rest) };
-        all.entry(canonical_name(target, name).to_owned()).or_default().push(rest.to_owned());
-    }
-    all
-}
-
-/// The newest name of a directive.
-fn canonical_name<'n>(target: &Target, name: &'n str) -> &'n str {
-    directive(target, name).map_or(name, |directive| directive.name)
 }

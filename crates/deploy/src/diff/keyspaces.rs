@@ -6,7 +6,7 @@ use cachewright_diagnostic::Span;
 use cachewright_model::spec::KeyTemplate;
 use cachewright_model::{Keyspace, Model, Tag};
 
-use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use crate::change::{Change, ChangeClass, ComparedValue, Risk, Subject};
 
 /// One change for each keyspace that is new, changed or removed, with the name of its deployment.
 pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
@@ -26,9 +26,7 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
 /// How many keyspaces change, and how many of their queues must be drained first.
 pub(super) fn count(changes: &[(String, Change)]) -> (usize, usize) {
     let changes = changes.iter().filter(|(_, change)| matches!(change.subject, Subject::Keyspace(_)));
-    let loses_writes = |(_, change): &&(String, Change)| {
-        matches!(change.action, Some(Action::Risky { kind: Some(Risk::DataLoss), .. }))
-    };
+    let loses_writes = |(_, change): &&(String, Change)| change.risk() == Some(Risk::DataLoss);
     (changes.clone().count(), changes.filter(loses_writes).count())
 }
 
@@ -54,12 +52,11 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
     let subject = Subject::Keyspace(old.or(new)?.name.value.clone());
     let change =
         Change::new(subject, ChangeClass::Changed, describe(after)?, describe(before)?).with_span(span);
-    let risky = |kind, risk| Action::Risky { kind, risk, user: None, commands: Vec::new() };
     let Some(old) = old else {
         let risk =
             "old processes change its tags without regard to it: replace all of them before you use it";
         let needs_new_clients = new.is_some_and(|new| needs_more_from_old_tags(new, old_tags));
-        return Some(if needs_new_clients { change.action(risky(None, risk.to_owned())) } else { change });
+        return Some(if needs_new_clients { change.risky(None, risk) } else { change });
     };
     let is_queue_kept = new.is_some_and(|new| keeps_queue(old, new));
     Some(match (old.queue_key(), new) {
@@ -68,11 +65,11 @@ fn change(old: Option<&Keyspace>, new: Option<&Keyspace>, old_tags: &[&Tag]) -> 
                 "drain the queue first, or its acknowledged writes are never saved: stop the calls of `put`, and run \
                  `flush` with the old client until `HLEN {queue}`, sent as an admin, is 0"
             );
-            change.action(risky(Some(Risk::DataLoss), risk))
+            change.risky(Risk::DataLoss, risk)
         }
         (_, None) => change,
         (_, Some(new)) => match rollout_risk(old, new) {
-            Some(risk) => change.action(risky(None, risk.to_owned())),
+            Some(risk) => change.risky(None, risk),
             None if restarts_empty(old, new) => change.note(
                 "old and new processes cannot read each other's entries, so the database gets more loads",
             ),
@@ -241,9 +238,9 @@ scores = { deployment = "main", key = "scores", type = "zset" }
         ] {
             let found = changes(&old, &compile_example(&SPEC.replace(from, to), &[]).model.unwrap());
             writeln!(text, "{from:?} => {to:?}: {:?}", count(&found)).unwrap();
-            for (_, Change { subject, live, wanted, action, note, .. }) in found {
+            for (_, Change { subject, live, wanted, hazard, note, .. }) in found {
                 writeln!(text, "    {subject}: {live} -> {wanted}").unwrap();
-                let risk = if let Some(Action::Risky { risk, .. }) = action { Some(risk) } else { None };
+                let risk = hazard.map(|hazard| hazard.warning);
                 risk.iter().chain(&note).for_each(|line| writeln!(text, "        {line}").unwrap());
             }
         }

@@ -1,10 +1,9 @@
-//! What an edit of the spec changes on the servers. It assumes that they match the old spec, and compares them with the new
-//! one as `drift` does. The rest follows from the two specs and from their rendered files.
+//! What an edit changes on the servers. It assumes that they match the old input, and compares each old server's
+//! configuration with its new one. The rest follows from the two specs and from their rendered files.
 
 mod existing;
 mod files;
 mod groups;
-mod hidden;
 mod keyspaces;
 mod nodes;
 mod platforms;
@@ -14,19 +13,15 @@ pub mod sides;
 mod upgrade;
 
 use cachewright_diagnostic::{Diagnostics, Level, Sources, builtin};
-use cachewright_live::NodeState;
-use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Checked, Model, Secret, SecretSource, SettingValue};
+use cachewright_model::{
+    AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
+};
 use cachewright_render::Artifact;
+use cachewright_servers::catalog::Target;
 
 pub use self::existing::ImportedSide;
 pub(crate) use self::existing::diff_existing;
-use crate::change::expected::expected;
-use crate::change::group::monitor;
-use crate::change::secrets::SecretCache;
-use crate::change::{
-    Action, Change, ChangeClass, ComparedValue, NodeReport, Risk, Subject, compare_node, order, users,
-};
+use crate::change::{Change, ChangeClass, ComparedValue, Risk, Subject, config, order};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -102,10 +97,8 @@ impl Diff<'_> {
 
     pub fn summary(&self) -> DiffSummary {
         let mut summary = DiffSummary::default();
-        let cannot_load = |change: &Change| {
-            change.subject == Subject::Version
-                && matches!(change.action, Some(crate::change::Action::Risky { .. }))
-        };
+        let cannot_load =
+            |change: &Change| change.subject == Subject::Version && change.risk() == Some(Risk::DataLoss);
         for node in &self.nodes {
             let count = match node.changes.as_slice() {
                 [Change { subject: Subject::Server, live: ComparedValue::Absent, .. }] => &mut summary.added,
@@ -134,7 +127,10 @@ impl Diff<'_> {
             if has(|subject| *subject == Subject::Replacement) {
                 summary.replaced += 1;
             } else if has(|subject| {
-                matches!(subject, Subject::Runtime(_) | Subject::Setting(_) | Subject::User(_))
+                matches!(
+                    subject,
+                    Subject::Runtime(_) | Subject::Setting(_) | Subject::Module(_) | Subject::User(_)
+                )
             }) {
                 summary.changed_deployments += 1;
             }
@@ -145,73 +141,14 @@ impl Diff<'_> {
 
 /// Compares two specs.
 pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
-    diff_with(old, new, &|_, _, _| ())
-}
-
-/// Gets an old node, the new one, and their changes before they are ordered.
-type AdjustChanges<'a, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>, &mut Vec<Change>) + 'a;
-
-fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_, 'm>) -> Diff<'m> {
-    let secrets = SecretCache::new(&NamesAsSecrets);
-    let (mut of_groups, mut settled) = (Vec::new(), Vec::new());
-    for (old_node, new_node) in platforms::groups(old.model, new.model) {
-        let (changes, is_complete) = platforms::group_changes((old.model, &old_node), (new.model, &new_node));
-        of_groups.extend(changes.into_iter().map(|change| (new_node.group_dir(), change)));
-        // A group that is replaced, or is on a managed service, has no nodes to compare one by one.
-        if is_complete {
-            settled.push(new_node.group_dir());
-        }
-    }
-
-    // Predict what each old server reports, and compare that with the new spec as `drift` would.
-    let pairs = nodes::NodePairs::new(old.model, new.model, &settled);
-    let states = pairs
-        .matched
-        .iter()
-        .map(|(old_node, new_node)| (*new_node, expected(old.model, old_node, new_node, &secrets)));
-    let states: Vec<(AnyNode<'m>, NodeState)> = states.collect();
-    let report = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
-        node: *node,
-        outcome: compare_node(new.model, node, state, &secrets),
-        accepted: Vec::new(),
-    };
-    let mut reports: Vec<NodeReport<'m>> = states.iter().map(report).collect();
-    monitor::compare(new.model, &states, &mut reports);
-
     let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
-    let mut diff = Diff::default();
-    for (((old_node, new_node), (_, state)), report) in pairs.matched.iter().zip(&states).zip(reports) {
-        let mut changes = report.outcome.unwrap_or_default();
-        changes.retain(|change| !matches!(change.subject, Subject::User(_)));
-        let requirepass_differs =
-            changes.iter().any(|change| change.subject == Subject::Setting("requirepass".to_owned()));
-        let [old_users, new_users] = [old_node, new_node].map(|node| users::declared(node, &secrets));
-        changes.extend(users::changes(&old_users, &new_users, requirepass_differs));
-        // The planner gets `reported`. A default that comes with the new version needs no step of its own.
-        let comparable = changes
-            .iter()
-            .filter(|change| old_node.target() == new_node.target() || !upgrade::is_default_change(change));
-        let reported: Vec<Change> = comparable.cloned().collect();
-        // Failovers and other expected changes are not caused by the edit.
-        changes.retain(|change| {
-            change.class != ChangeClass::Expected || matches!(change.subject, Subject::Setting(_))
-        });
-        let upgrade = upgrade::version_change(old_node, new_node, state);
-        let mut changes: Vec<Change> = changes
-            .into_iter()
-            .map(|change| match upgrade {
-                Some(_) if upgrade::is_default_change(&change) => {
-                    upgrade::default_change(change, old_node, new_node)
-                }
-                _ if matches!(change.subject, Subject::User(_)) => {
-                    Change { class: ChangeClass::Changed, ..change }
-                }
-                _ => as_spec_change(change, old_node, new_node),
-            })
-            .collect();
-        changes.extend(upgrade);
+    let compare_nodes = |old_node: &AnyNode<'m>, new_node: &AnyNode<'m>| {
+        // Two secrets are the same if they have the same reference.
+        let configs = [(old.model, old_node), (new.model, new_node)]
+            .map(|(model, node)| ServerConfig::from_node(model, node, *node.target(), &NoSecrets));
+        let servers = ServerPair::new([old_node, new_node], configs);
+        let mut changes = servers.changes();
         changes.extend(nodes::rename_change(old_node, new_node));
-        hidden::add_unreported_changes(old.model, new.model, old_node, new_node, &mut changes);
         changes.extend(nodes::service_change(old_node, new_node));
         files::add_file_changes(
             &files::for_node(&old_files, old_node),
@@ -219,101 +156,95 @@ fn diff_with<'m>(old: DiffSide<'m>, new: DiffSide<'m>, adjust: &AdjustChanges<'_
             new_node.target(),
             &mut changes,
         );
-        adjust(old_node, new_node, &mut changes);
         platforms::adjust_for_container(old_node, new_node, &mut changes);
-        order::sort(&mut changes, old_node, new_node, state);
-        if !changes.is_empty() {
-            diff.nodes.push(NodeDiff { node: *new_node, changes, reported });
+        servers.sort(&mut changes);
+        NodeDiff { node: *new_node, changes, reported: servers.reported_changes() }
+    };
+    diff_with(old.model, new.model, files::deployment_changes(&old_files, &new_files), &compare_nodes)
+}
+
+/// Pairs the nodes of two models, and compares them and their deployments.
+fn diff_with<'m>(
+    old: &'m Model,
+    new: &'m Model,
+    deployment_files: Vec<(String, Change)>,
+    compare_nodes: &dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m>,
+) -> Diff<'m> {
+    let (mut of_groups, mut settled) = (Vec::new(), Vec::new());
+    for (old_node, new_node) in platforms::groups(old, new) {
+        let (changes, is_complete) = platforms::group_changes((old, &old_node), (new, &new_node));
+        of_groups.extend(changes.into_iter().map(|change| (new_node.group_dir(), change)));
+        // A group that is replaced, or is on a managed service, has no nodes to compare one by one.
+        if is_complete {
+            settled.push(new_node.group_dir());
         }
     }
 
+    let pairs = nodes::NodePairs::new(old, new, &settled);
+    let mut diff = Diff::default();
+    diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare_nodes(old_node, new_node)));
+    diff.nodes.retain(|entry| !entry.changes.is_empty());
     diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
     diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
-    groups::add_changes(old.model, new.model, &settled, &mut diff);
-    diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
+    groups::add_changes(old, new, &settled, &mut diff);
+    diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !settled.contains(name));
     diff.deployments.extend(of_groups);
-    diff.deployments.extend(keyspaces::changes(old.model, new.model));
+    diff.deployments.extend(keyspaces::changes(old, new));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
     diff
 }
 
-/// Uses the names of secrets as their values: two with the same name are the same secret.
-struct NamesAsSecrets;
-
-impl SecretSource for NamesAsSecrets {
-    fn get(&self, reference: &SecretRef) -> Option<Secret> {
-        Some(Secret(reference.to_string().into_bytes()))
-    }
+/// One server before and after an edit. Each array has the old side, then the new one.
+struct ServerPair<'a, 'm> {
+    nodes: [&'a AnyNode<'m>; 2],
+    /// With the declared ranges of versions.
+    targets: [Target; 2],
+    /// On the last version of each range.
+    configs: [ServerConfig; 2],
 }
 
-/// Settings that move a server to another address.
-const PORT_SETTINGS: [&str; 2] = ["port", "tls-port"];
-/// Settings that all servers of a deployment must change together.
-const INTER_NODE_TLS_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
+impl<'a, 'm> ServerPair<'a, 'm> {
+    fn new(nodes: [&'a AnyNode<'m>; 2], configs: [ServerConfig; 2]) -> Self {
+        let targets = configs.each_ref().map(|config| config.target);
+        ServerPair { nodes, targets, configs: configs.map(ServerConfig::on_last_version) }
+    }
 
-/// Adapts a result of the drift comparison for a diff between two specs.
-fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
-    let is_new = change.class == ChangeClass::Unreadable;
-    // Notes are about running servers, and do not apply here.
-    let mut change = Change { class: ChangeClass::Changed, note: None, ..change };
-    match &change.subject {
-        // The default directory depends on the engine, so the user may not know that it changes.
-        Subject::Setting(name) if name == "dir" && new_node.deployment.is_server() => {
-            change.action = Some(Action::risky_restart(
-                Risk::DataLoss,
-                "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
-                 one with `data-dir`",
-            ));
-        }
-        // The old version does not have this setting.
-        Subject::Setting(_) if is_new => change.action = Some(Action::Restart),
-        Subject::Setting(name) if PORT_SETTINGS.contains(&name.as_str()) => {
-            let was_closed = change.live == ComparedValue::Text("0".to_owned());
-            change.action = Some(if was_closed {
-                Action::Restart
-            } else {
-                Action::risky_restart(Risk::Lockout, "clients that use the old port can no longer connect")
-            });
-        }
-        Subject::Setting(name) if INTER_NODE_TLS_SETTINGS.contains(&name.as_str()) => {
-            let risk = "links break until all servers have changed; follow `cachewright explain rollout#moving-to-tls`";
-            change.action = Some(Action::risky_restart(Risk::Downtime, risk));
-        }
-        Subject::Setting(name)
-            if crate::change::REPLICATION_LOGIN.contains(&name.as_str())
-                && change.wanted != ComparedValue::Absent =>
-        {
-            if let Some(Action::Commands(commands)) = &mut change.action {
-                let commands = std::mem::take(commands);
-                let risk =
-                    "the primary must accept this login first: let all servers accept both, then change this";
-                change.action =
-                    Some(Action::Risky { kind: None, risk: risk.to_owned(), user: None, commands });
+    /// The changes of its version, settings, modules and users.
+    fn changes(&self) -> Vec<Change> {
+        let [old, new] = &self.configs;
+        let mut changes = config::changes(old, new);
+        // Only files can have parts that were not read, and the findings about them name those.
+        changes.retain(|change| change.class != ChangeClass::Unreadable);
+        for change in &mut changes {
+            change.class = ChangeClass::Changed;
+            if let Subject::Default(name) = &change.subject {
+                change.action = upgrade::keep_default(name, self.targets.each_ref());
             }
         }
-        // `SENTINEL MONITOR` needs the current primary, which only the running servers know.
-        Subject::Watch(_) if change.live == ComparedValue::Absent => change.action = Some(Action::Restart),
-        Subject::Watch(_) if matches!(change.action, Some(Action::Manual(_))) => {
-            change.action = Some(Action::Restart);
-        }
-        _ => {}
+        changes.extend(upgrade::version_change(self.targets.each_ref(), self.nodes[1], old));
+        changes
     }
-    if let Subject::Setting(name) = &change.subject {
-        for (value, node) in [(&mut change.live, old_node), (&mut change.wanted, new_node)] {
-            if let (ComparedValue::Secret, Some(reference)) = (&*value, secret_name(node, name)) {
-                *value = ComparedValue::Text(reference);
-            }
-        }
-    }
-    change
-}
 
-/// The name of the secret that a setting refers to.
-fn secret_name(node: &AnyNode<'_>, setting: &str) -> Option<String> {
-    match &node.setting(setting)?.value {
-        SettingValue::Secret(reference) => Some(reference.to_string()),
-        _ => None,
+    /// The changes that `apply` finds on the old server. It restarts a server for the others, without knowing which.
+    fn reported_changes(&self) -> Vec<Change> {
+        let [old, new] = &self.configs;
+        let mut differences = compare(old, new);
+        differences.settings.retain(|difference| {
+            let is_in_old_version = difference.old.value != ConfigValue::Unsupported;
+            // The planner has a step of its own for a primary that no sentinel monitors yet.
+            let is_new_primary =
+                difference.key.name() == "monitor" && difference.old.value == ConfigValue::Unset;
+            difference.is_certain
+                && is_in_old_version
+                && !is_new_primary
+                && is_reported(new.kind, &new.target, &difference.key)
+        });
+        config::from_differences(differences, old, new)
+    }
+
+    fn sort(&self, changes: &mut Vec<Change>) {
+        order::sort(changes, self.nodes, self.configs.each_ref());
     }
 }

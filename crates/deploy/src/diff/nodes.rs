@@ -122,12 +122,12 @@ pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
         NodeKind::Server | NodeKind::Sentinel => "make sure that no client depends on its address",
         NodeKind::Memcached => "its items are lost; remove it from the clients first",
     };
-    let action = Action::risky_restart(if is_managed { Risk::DataLoss } else { Risk::Removal }, risk);
+    let kind = if is_managed { Risk::DataLoss } else { Risk::Removal };
     let change = Change::new(
         Subject::Server,
         ChangeClass::Changed,
         ComparedValue::Absent,
         ComparedValue::Text(node.name()),
     );
-    NodeDiff { node, changes: vec![change.action(action)], reported: Vec::new() }
+    NodeDiff { node, changes: vec![change.risky(kind, risk)], reported: Vec::new() }
 }

@@ -87,10 +87,8 @@ pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes
         changes.push(changed("image", image(old), image(new)));
     }
     for change in changes.iter_mut() {
-        match &mut change.action {
-            Some(Action::Risky { commands, .. }) => commands.clear(),
-            Some(Action::Commands(_)) | None => change.action = Some(Action::Restart),
-            Some(Action::Restart | Action::Manual(_) | Action::Edit(..)) => {}
+        if matches!(change.action, Some(Action::Commands(_)) | None) {
+            change.action = Some(Action::Restart);
         }
     }
 }

@@ -7,7 +7,7 @@ use cachewright_model::runtime::{NetworkMode, Runtime, Storage};
 
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
-pub(super) const DATA_MOVES: &str =
+const DATA_MOVES: &str =
     "the server starts empty unless its data is in the new place: stop it, and copy the files";
 const PASSWORD_MAY_CHANGE: &str = "if this changes a password, make sure that all clients have the new one";
 
@@ -53,12 +53,12 @@ impl RuntimePart {
             (before, after) if before == after => (ComparedValue::Unknown, ComparedValue::Unknown),
             different => different,
         };
-        let action = match self {
-            Self::Volumes => Action::risky_restart(Risk::DataLoss, DATA_MOVES),
-            Self::Secrets => Action::risky_restart(Risk::Lockout, PASSWORD_MAY_CHANGE),
-            _ => Action::Restart,
-        };
-        Some(Change::new(self.subject(), ChangeClass::Changed, after, before).action(action))
+        let change = Change::new(self.subject(), ChangeClass::Changed, after, before).action(Action::Restart);
+        Some(match self {
+            Self::Volumes => change.risky(Risk::DataLoss, DATA_MOVES),
+            Self::Secrets => change.risky(Risk::Lockout, PASSWORD_MAY_CHANGE),
+            _ => change,
+        })
     }
 
     /// Only for comparing: they may be confidential.

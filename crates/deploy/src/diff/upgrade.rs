@@ -1,21 +1,19 @@
-//! Changes that come with another engine or version: defaults, ACL categories, and compatibility of data files.
+//! Changes that come with another engine or version: whether the data still loads, and how to keep the old defaults.
 
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
-use cachewright_live::NodeState;
-use cachewright_model::AnyNode;
+use cachewright_model::{AnyNode, ConfigValue, NodeKind, ServerConfig, SettingKey};
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::value::{Defaults, Value};
 
-use crate::change::hazards::hazard;
+use crate::change::hazards::setting_hazard;
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
-/// The change to another engine or version.
+/// The change to another engine or version. `running` is the old server's configuration.
 pub(super) fn version_change(
-    old_node: &AnyNode<'_>,
+    [old, new]: [&Target; 2],
     new_node: &AnyNode<'_>,
-    state: &NodeState,
+    running: &ServerConfig,
 ) -> Option<Change> {
-    let (old, new) = (old_node.target(), new_node.target());
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
@@ -30,16 +28,17 @@ pub(super) fn version_change(
         return Some(change);
     }
     let (old_name, new_name) = (engine_and_version(old), engine_and_version(new));
-    if persists(state) && !after.can_load_data_from(before) {
+    let has_data_files = running.persists() != Some(false);
+    if has_data_files && !after.can_load_data_from(before) {
         let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
             "starts empty (with `appendonly yes`) or not at all"
         } else {
             "does not start"
         };
-        return Some(change.action(Action::risky_restart(Risk::DataLoss, &format!(
+        return Some(change.risky(Risk::DataLoss, format!(
             "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
              migration tool"
-        ))));
+        )));
     }
     let rollback = if before.can_load_data_from(after) {
         format!(
@@ -49,7 +48,7 @@ pub(super) fn version_change(
         format!("{old_name} cannot load what {new_name} writes (only {} can)", compatible_versions(after))
     };
     let mut notes = Vec::new();
-    if persists(state) {
+    if has_data_files {
         notes
             .push(format!("copy each data folder before the first start, to be able to go back: {rollback}"));
     }
@@ -57,13 +56,6 @@ pub(super) fn version_change(
         notes.push("restart replicas first: an old one may not be able to follow a new primary".to_owned());
     }
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
-}
-
-/// Whether the server has data files.
-fn persists(state: &NodeState) -> bool {
-    let NodeState::Server(server) = state else { return false };
-    let Ok(settings) = &server.settings else { return true };
-    settings.get("appendonly") == Some(b"yes") || settings.get("save").is_none_or(|save| !save.is_empty())
 }
 
 /// Whether append-only files are in a directory, where older versions do not look for them.
@@ -92,30 +84,25 @@ fn engine_and_version(target: &Target) -> String {
     format!("{} {}", target.engine, target.versions)
 }
 
-/// Whether a setting changes only because its default does.
-pub(super) fn is_default_change(change: &Change) -> bool {
-    change.class == ChangeClass::NotInSpec && matches!(change.subject, Subject::Setting(_))
+/// Suggests the setting that keeps the old value of a default.
+pub(super) fn keep_default(name: &str, [old, new]: [&Target; 2]) -> Option<Action> {
+    Some(Action::Edit(Help::new("to keep it", old_default(name, old, new)?), Syntax::Spec))
 }
 
-/// Reports a changed default, and suggests the setting that keeps the old value.
-pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
-    let name = change.subject.name().unwrap_or_default().to_owned();
-    // Do not suggest the old value if changing back to it is risky.
-    let is_risky = hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_some();
-    let line = if is_risky { None } else { keep_default(&name, old_node.target(), new_node.target()) };
-    let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
-    Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
-}
-
-/// The line for `config` that sets the old default. `None` for derived defaults, and for settings that
-/// some patch releases lack.
-fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
+/// The line for `config` that sets the old default. `None` for derived defaults, for settings that
+/// some patch releases lack, and if changing back to it is risky.
+fn old_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
     let value = |target: &Target| {
         let directive = directive(target, name)?;
         directive.at(target.versions.first)?;
         Defaults::for_versions(*target, target.versions).get(directive)
     };
-    let old = value(old).filter(|old| value(new).is_some_and(|new| *old != new))?;
+    let key = SettingKey::setting(new, name);
+    let (old, new) = (value(old)?, value(new)?);
+    let [from, to] = [new, old].map(|value| ConfigValue::Known(value.clone()));
+    if old == new || setting_hazard(NodeKind::Server, &key, &from, &to).is_some() {
+        return None;
+    }
     let decode =
         |args: &Vec<Vec<u8>>| args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
     let value = match old {

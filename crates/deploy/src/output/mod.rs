@@ -5,16 +5,17 @@ pub mod report;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::MASK;
-use cachewright_model::Model;
 use cachewright_model::spec::secrets::may_take_secret;
+use cachewright_model::{ConfigValue, Model, NodeKind, SettingKey};
 use cachewright_render::tree::{ExistingFile, FileOrigin, OutputComparison};
 use cachewright_render::{Artifact, conf_file_name};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::conf::ConfDoc;
+use cachewright_servers::value::{Value, parse_config_get};
 use similar::{ChangeTag, TextDiff};
 
-use crate::change::hazards::{DATA_SETTINGS, restart_hazard};
+use crate::change::hazards::{DATA_SETTINGS, ENABLE_AOF_FIRST, setting_hazard};
 
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
@@ -163,23 +164,24 @@ fn find_directive(name: &str) -> Option<&'static catalog::Directive> {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct DataHazard {
     pub setting: &'static str,
-    pub warning: &'static str,
+    pub warning: String,
 }
 
 /// Each hazard with the paths of the configuration files that have it.
 pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<DataHazard, Vec<&'a str>> {
     let mut hazards = BTreeMap::<DataHazard, Vec<&str>>::new();
     for file in &comparison.changed {
-        let is_conf = ENGINES.into_iter().any(|engine| path_ends_with(file.new, conf_file_name(engine)));
-        if !is_conf {
+        let Some(engine) =
+            ENGINES.into_iter().find(|engine| path_ends_with(file.new, conf_file_name(*engine)))
+        else {
             continue;
-        }
+        };
         let Some(old) = &file.old else { continue };
         let confs = [&old.bytes, &file.new.bytes].map(|bytes| ConfDoc::parse(&bytes[..]));
         for setting in DATA_SETTINGS {
-            if let [Some(old), Some(new)] = confs.each_ref().map(|conf| effective_value(conf, setting))
-                && old != new
-                && let Some(warning) = restart_hazard(setting, &old, &new)
+            if let [Some(old), Some(new)] =
+                confs.each_ref().map(|conf| effective_value(conf, engine, setting))
+                && let Some(warning) = restart_warning(setting, old, new)
             {
                 hazards.entry(DataHazard { setting, warning }).or_default().push(&file.new.path);
             }
@@ -188,14 +190,28 @@ pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<Da
     hazards
 }
 
-/// The last value in the file, or the default.
-fn effective_value(conf: &ConfDoc, setting: &str) -> Option<String> {
-    match conf.directives().filter(|(_, directive)| directive.has_name(setting)).last() {
-        Some((_, directive)) => Some(directive.args.first()?.to_string_lossy().into_owned()),
-        // The default is the working directory of the process, which is unknown.
-        None if setting == "dir" => None,
-        None => find_directive(setting)?.revisions.last()?.default.map(str::to_owned),
+/// What to check before a server restarts with another value.
+fn restart_warning(setting: &str, old: Value, new: Value) -> Option<String> {
+    if old == new {
+        return None;
     }
+    if setting == "appendonly" && new == Value::Bool(true) {
+        return Some(ENABLE_AOF_FIRST.to_owned());
+    }
+    let (key, [old, new]) = (SettingKey::Setting(setting.to_owned()), [old, new].map(ConfigValue::Known));
+    setting_hazard(NodeKind::Server, &key, &old, &new).map(|hazard| hazard.warning)
+}
+
+/// The last value in the file, or the default. The version that reads the file is not known, but these settings have one
+/// argument in all of them. `None` for the default of `dir`, which is the working directory of the process.
+fn effective_value(conf: &ConfDoc, engine: Engine, setting: &str) -> Option<Value> {
+    let directive = catalog::directive(engine, setting)?;
+    let facts = directive.revisions.last()?;
+    let text = match conf.directives().filter(|(_, line)| line.has_name(setting)).last() {
+        Some((_, line)) => line.args.first()?.value.as_slice(),
+        None => facts.default?.as_bytes(),
+    };
+    parse_config_get(directive, engine, facts.since, text)
 }
 
 #[cfg(test)]

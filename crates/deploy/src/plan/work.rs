@@ -89,14 +89,15 @@ impl Work {
             return;
         }
         let setting = if let Subject::Setting(name) = subject { name.as_str() } else { "" };
-        let (commands, mut risk) = match &change.action {
-            Some(Action::Commands(commands)) => (commands.clone(), None),
-            Some(Action::Risky { kind, risk, commands, .. }) => {
-                (commands.clone(), kind.map(|kind| Warning::new(kind, format!("{subject}: {risk}"))))
-            }
-            Some(Action::Restart) => (Vec::new(), None),
+        let commands = match &change.action {
+            Some(Action::Commands(commands)) => commands.clone(),
+            Some(Action::Restart) => Vec::new(),
             _ => return,
         };
+        let mut risk = change
+            .hazard
+            .as_ref()
+            .and_then(|hazard| Some(Warning::new(hazard.kind?, format!("{subject}: {}", hazard.warning))));
 
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
@@ -111,8 +112,8 @@ impl Work {
 
         // Risky changes to a user, and a new `requirepass`, can take access away. They wait until replicas
         // and sentinels use the new login.
-        let phase = match (subject, &change.action) {
-            (Subject::User(_), Some(Action::Commands(_))) => Phase::Grant,
+        let phase = match (subject, &change.hazard) {
+            (Subject::User(_), None) => Phase::Grant,
             (Subject::User(_), _) => Phase::Revoke,
             _ if setting == "requirepass" => Phase::Revoke,
             _ => Phase::Configure,
@@ -134,7 +135,7 @@ impl Work {
                 return self.blockers.push(Blocker::InterNodeTls(setting.to_owned()));
             }
             // A sentinel reports only some of its settings, and has no clients to lose.
-            (NodeKind::Sentinel, _) | (_, "port" | "tls-port") => true,
+            (NodeKind::Sentinel, _) => true,
             // The server refuses more clients than its limit of open files allows, and only a restart raises
             // that.
             (_, "maxclients") if known.lacks_open_files => true,
@@ -151,7 +152,7 @@ impl Work {
         };
         let is_internal_login =
             is_internal_user || setting == "requirepass" || REPLICATION_LOGIN.contains(&setting);
-        let is_new_login = change.live == ComparedValue::Absent || change.wanted == ComparedValue::Secret;
+        let is_new_login = change.live == ComparedValue::Absent || change.wanted.is_secret();
         // A rolling restart needs these first: restarted servers use the new logins with those that still
         // run, and they load only what was saved before the restart.
         let is_urgent = phase == Phase::Grant && is_new_login
@@ -171,7 +172,7 @@ impl Work {
         };
         // `CONFIG SET requirepass` drops the old password at once. Accept both until all peers use the new
         // one.
-        if setting == "requirepass" && change.live == ComparedValue::Secret && !known.accepts_requirepass {
+        if setting == "requirepass" && change.live.is_secret() && !known.accepts_requirepass {
             self.updates.extend(update.as_additional_password());
         }
         self.updates.push(update);

@@ -13,8 +13,6 @@ pub struct Monitored {
     pub quorum: Option<usize>,
     /// How many other sentinels it knows, reachable or not.
     pub other_sentinels: Option<usize>,
-    /// All rows of `SENTINEL MASTERS`. The catalog says which of them are settings.
-    pub options: BTreeMap<String, String>,
     /// `None` if they were not requested.
     pub peers: Option<MonitoredPeers>,
 }
@@ -60,7 +58,6 @@ impl Monitored {
                 primary: Instance::parse(&rows)?,
                 quorum: rows.parse("quorum"),
                 other_sentinels: rows.parse("num-other-sentinels"),
-                options: rows.0,
                 peers: None,
             };
             Some((name, monitored))

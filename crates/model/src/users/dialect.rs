@@ -1,10 +1,8 @@
 //! What the meaning of ACL rules depends on.
 
 use cachewright_servers::catalog::acl::SubcommandRules;
-use cachewright_servers::catalog::{Catalog, Engine, Version, acl};
+use cachewright_servers::catalog::{Catalog, Version, acl};
 use cachewright_servers::value::Value;
-
-use crate::{AnyNode, SettingValue};
 
 /// The server that rules are read by. The same rules can grant other permissions on another one: commands move between
 /// categories, and 7.0 stopped giving new users all channels.
@@ -25,15 +23,6 @@ impl AclDialect {
             None => acl::behaviour(catalog, version).is_some_and(|behaviour| behaviour.channels_open),
         };
         AclDialect { catalog, version, channels_open }
-    }
-
-    /// For the rules that a spec gives a node, on a server whose engine and version may differ from the declared ones.
-    pub fn for_node(node: &AnyNode<'_>, engine: Engine, version: Version) -> Self {
-        let configured = match node.setting("acl-pubsub-default").map(|setting| &setting.value) {
-            Some(SettingValue::Value(value)) => Some(value),
-            _ => None,
-        };
-        AclDialect::new(node.target().catalog_for(engine), version, configured)
     }
 
     /// Whether the version has a keyword, such as `clearselectors`, or a prefix, such as `&`.

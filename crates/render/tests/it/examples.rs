@@ -215,7 +215,8 @@ fn start_and_compare_nodes(fleet: &LocalFleet, server: &Server, stats: &mut Stat
                 assert_requires_auth(&instance);
                 continue;
             }
-            let compared = compare::config(&instance, deployment, node, fleet.passwords.as_ref());
+            let compared =
+                compare::config(&instance, &fleet.model, deployment, node, fleet.passwords.as_ref());
             assert_eq!(compared.mismatches, [""; 0], "{server}, {} {}", deployment.name.value, node.id);
             stats.settings += compared.rows;
             if let Some(passwords) = &fleet.passwords {
@@ -447,7 +448,7 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
     let deployment = &fleet.model.deployments[0];
     let node = &deployment.nodes[0];
     let instance = fleet.launch(server, deployment, node).login(user, password).start();
-    let compared = compare::config(&instance, deployment, node, Some(&passwords));
+    let compared = compare::config(&instance, &fleet.model, deployment, node, Some(&passwords));
     assert_eq!(compared.mismatches, [""; 0], "{server}, {password:?}");
     true
 }

@@ -113,7 +113,7 @@ fn try_seed(
             }
             Ok(instance) => {
                 let ConfigComparison { rows, rows_set_by_spec: set, mismatches } =
-                    compare::config(&instance, deployment, node, fleet.passwords.as_ref());
+                    compare::config(&instance, &fleet.model, deployment, node, fleet.passwords.as_ref());
                 stats.started += 1;
                 stats.compared_rows += rows;
                 stats.rows_set_by_spec += set;

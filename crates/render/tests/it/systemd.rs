@@ -156,7 +156,7 @@ fn servers_start_like_their_units() {
         let model = installed.model.clone();
         let (deployment, node) = (&model.deployments[0], &model.deployments[0].nodes[0]);
         let (instance, _root) = installed.start(&server, &unit);
-        let compared = compare::config(&instance, deployment, node, None);
+        let compared = compare::config(&instance, &model, deployment, node, None);
         assert_eq!(compared.mismatches, [""; 0], "{server}");
         assert_eq!(instance.config_get_all()["maxclients"], "10000", "{server}");
         assert_eq!(open_files_limit(instance.pid()), max_files, "{server} had to raise its limit");

@@ -17,7 +17,7 @@ pub(super) struct Lowered {
 impl ServerCheck<'_> {
     pub(super) fn target(&self, Release { engine, versions }: Release) -> Target {
         let loads_module = self.server.lines().any(|(_, line)| line.has_name("loadmodule"));
-        let may_have_modules = self.server.has_modules || self.is_unknown("loadmodule");
+        let may_have_modules = self.server.has_modules() || self.is_unknown("loadmodule");
         // Redis 8 offers every unknown directive to its modules, so allowing any module would hide all typos.
         let bundles_modules = engine == Engine::Redis && versions.first.major >= 8;
         let modules = if loads_module || (may_have_modules && !bundles_modules) {

@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::raw::RawValue;
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{NodeKind, ServerConfig, SettingKey, ValueOrigin};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
-use super::original::Original;
-use super::snapshot::{Key, untyped};
+use super::lines::LineKey;
+use super::original::{Original, untyped};
 use crate::{ConfigKind, ImportedInstance};
 
 /// Before it, any `bind` turns off the protected mode that refuses other hosts if there is no password.
@@ -17,7 +19,7 @@ const OPTIONAL_ADDRESSES_SINCE: Version = Version::new(6, 2, 0);
 
 /// Adds these settings to both the tables for the spec and the values that it is compared with.
 pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut Original<'_>) {
-    let is_unset = |name| original.snapshot.value(name).is_none();
+    let is_unset = |name| original.value(name).is_none();
     let mut implied = Vec::new();
     match instance.server.kind {
         ConfigKind::Memcached => {
@@ -40,12 +42,29 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
     }
     implied.extend(default_bind(instance, original).map(|addresses| ("bind", addresses)));
     for (name, value) in implied {
-        let key = Key::setting(instance.target, name);
-        if !original.withheld.contains_key(&key) {
+        let key = SettingKey::setting(&instance.target, name);
+        if !original.withheld.contains_key(&LineKey::Setting(key.clone())) {
             instance.config.set(name, RawValue::Text(value.to_string()), Span::default());
-            original.snapshot.settings.insert(key, vec![value]);
+            original.config.set(key, vec![value], ValueOrigin::Written(None));
         }
     }
+}
+
+/// The server's own configuration, in which a relative data directory is absolute.
+pub(super) fn with_data_dir(instance: &ImportedInstance<'_>, original: &Original<'_>) -> ServerConfig {
+    let (mut config, key) = (original.own_config(instance.server), SettingKey::Setting("dir".to_owned()));
+    let is_withheld = original.withheld.contains_key(&LineKey::Setting(key.clone()));
+    if config.kind == NodeKind::Server
+        && !is_withheld
+        && let Some(dir) = absolute_dir(instance)
+    {
+        let (is_public, span) = (instance.server.is_public(&dir.to_string()), config.get(&key).origin.span());
+        config.set(key.clone(), vec![dir], ValueOrigin::Written(span));
+        if !is_public {
+            config.mark_confidential(&key);
+        }
+    }
+    config
 }
 
 /// The data directory, if it is relative to a known working directory.
@@ -59,16 +78,16 @@ fn absolute_dir(instance: &ImportedInstance<'_>) -> Option<Value> {
 
 /// The addresses on which a server without `bind` serves clients.
 fn default_bind(instance: &ImportedInstance<'_>, original: &Original<'_>) -> Option<Value> {
-    let (snapshot, version) = (&original.snapshot, instance.target.versions.first);
+    let version = instance.target.versions.first;
     let is_old = version < BIND_KEEPS_PROTECTED_MODE;
     // Old servers report a missing `bind` as an empty one.
-    let has_bind = snapshot.value("bind").is_some_and(|bind| !is_old || !bind.to_string().is_empty());
+    let has_bind = original.value("bind").is_some_and(|bind| !is_old || !bind.to_string().is_empty());
     if has_bind || instance.server.kind == ConfigKind::Memcached {
         return None;
     }
     let is_protected = instance.server.kind == ConfigKind::Server
-        && snapshot.value("protected-mode") != Some(&Value::Bool(false))
-        && snapshot.allows_anonymous_access();
+        && original.value("protected-mode") != Some(&Value::Bool(false))
+        && original.config.users.get(DEFAULT_USER).is_none_or(|user| user.permissions.nopass);
     let addresses = match version {
         _ if is_old && is_protected => "127.0.0.1",
         _ if version < OPTIONAL_ADDRESSES_SINCE => "0.0.0.0",

@@ -14,7 +14,6 @@ mod rendered;
 mod repair;
 mod scale;
 mod settings;
-mod snapshot;
 mod verify;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +21,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
 use cachewright_lint::{Compiled, compile, compile_layers};
+use cachewright_model::ServerConfig;
 use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};
 use cachewright_servers::catalog::{Modules, Release, Target, directive};
@@ -58,6 +58,8 @@ pub struct ImportedSpec {
     pub compiled: Compiled,
     /// The index of each server in the stack, by the name of its node.
     pub nodes: BTreeMap<String, usize>,
+    /// What the lines of each server say, by its index in the stack. Servers of other engines have none.
+    pub configs: BTreeMap<usize, ServerConfig>,
 }
 
 impl ImportedSpec {
@@ -102,14 +104,15 @@ pub fn import_with_secrets(
     let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
     let mut secrets = secrets.for_sources(sources);
     // Each server is read twice: into the tables for the spec, and into the values that the spec must reproduce.
-    let (mut instances, mut originals) = (Vec::new(), Vec::new());
-    for server in &servers {
+    let (mut instances, mut originals, mut configs) = (Vec::new(), Vec::new(), BTreeMap::new());
+    for (server, index) in servers.iter().zip(&stack_indexes) {
         let mut instance =
             ImportedInstance::read(server, target(sources, server, release, today)?, &mut secrets);
         let mut original = Original::read(&instance, sources);
         let withheld: Vec<Span> =
             original.withheld.keys().flat_map(|key| original.spans[key].clone()).collect();
         instance.withhold(&withheld, sources);
+        configs.insert(*index, implied::with_data_dir(&instance, &original));
         implied::make_explicit(&mut instance, &mut original);
         instances.push(instance);
         originals.push(original);
@@ -157,7 +160,7 @@ pub fn import_with_secrets(
     let text = notes.iter().map(|note| format!("# {note}\n")).chain([body]).collect();
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes })
+    Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes, configs })
 }
 
 fn target(
@@ -173,7 +176,7 @@ fn target(
     // `check` also allows for modules that a server may have, but does not use.
     let uses_module = |name: &str| {
         let facts = directive(target, name).and_then(|known| known.at(target.versions.last));
-        name == "loadmodule" || (server.has_modules && facts.is_none_or(|facts| facts.needs.is_some()))
+        name == "loadmodule" || (server.has_modules() && facts.is_none_or(|facts| facts.needs.is_some()))
     };
     if server.kind != ConfigKind::Memcached
         && !server.lines().any(|(_, line)| uses_module(&line.lowercase_name()))

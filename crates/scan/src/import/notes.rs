@@ -143,7 +143,7 @@ pub(super) fn about_server(
     let (server, mut notes) = (instance.server, Vec::new());
     let mut add =
         |severity, message: &str| notes.push(Note::at(severity, sources, server.declaration.span, message));
-    match node.map(|node| node.snapshot.target) {
+    match node.map(|node| node.config.target) {
         None => add(Severity::Error, "this server is not in the spec"),
         Some(target)
             if (target.engine, target.versions) != (instance.target.engine, instance.target.versions) =>

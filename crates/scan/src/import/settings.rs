@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::UnknownScope;
 use cachewright_model::spec::raw::{RawEntry, RawTable, RawValue};
+use cachewright_model::{SettingKey, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 
+use super::lines::LineKey;
 use super::original::Original;
 use super::rendered::Rendered;
-use super::snapshot::Key;
 use crate::{ConfigKind, ImportedInstance, SpecDraft, as_text, same_value, set_path, set_path_with_span};
 
 const REPLICA_PASSWORD: [&str; 2] = ["masterauth", "primaryauth"];
@@ -63,11 +63,14 @@ fn differing_settings(
 ) -> RawTable {
     let (server, mut settings) = (instance.server, RawTable::default());
     for (written, entry) in &instance.config.entries {
-        let mut key = Key::setting(instance.target, written);
-        if server.kind == ConfigKind::Sentinel && !original.snapshot.has(&key) {
-            key = Key::sentinel(instance.target, written, None);
+        let mut key = SettingKey::setting(&instance.target, written);
+        if server.kind == ConfigKind::Sentinel && original.config.entry(&key).is_none() {
+            key = SettingKey::sentinel(&instance.target, written, None);
         }
-        if !original.snapshot.has(&key) || original.snapshot.agrees_with(&node.snapshot, &key) {
+        let line = LineKey::Setting(key.clone());
+        // Options of memcached change each other's defaults, so one that repeats a default is kept.
+        let may_be_left_out = server.kind != ConfigKind::Memcached || node.has(&line);
+        if !original.has(&line) || may_be_left_out && original.agrees_with(&node.config, &line) {
             continue;
         }
         let (mut value, span) = (entry.value.value.clone(), entry.value.span);
@@ -92,13 +95,12 @@ fn differing_settings(
         // memcached reads `256M` as 256, and a spec has to say so.
         if server.kind == ConfigKind::Memcached
             && let RawValue::Text(_) = value
-            && let Some(number) =
-                original.snapshot.value(written).and_then(|read| read.to_string().parse().ok())
+            && let Some(number) = original.value(written).and_then(|read| read.to_string().parse().ok())
         {
             value = RawValue::Integer(number);
         }
         // A spec can only change a derived setting with `{ override = … }`.
-        if node.derivations.contains_key(&key) || key.name() == "cluster-enabled" {
+        if node.derivation(&key).is_some() || key.name() == "cluster-enabled" {
             let mut table = RawTable::default();
             table.set("override", value, span);
             value = RawValue::Table(table);
@@ -106,7 +108,7 @@ fn differing_settings(
         let name = if server.kind == ConfigKind::Memcached {
             written
         } else {
-            current_name(node.snapshot.target, written)
+            current_name(node.config.target, written)
         };
         settings.set(name, value, span);
     }

@@ -3,15 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
-use cachewright_model::UnknownScope;
 use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{SettingKey, UnknownScope, compare as compare_configs};
 use cachewright_servers::value::Value;
 
-use super::lines::{LineOutcome, LineReport};
-use super::original::Original;
+use super::lines::{LineKey, LineOutcome, LineReport};
+use super::original::{Original, untyped};
 use super::rendered::Rendered;
-use super::snapshot::{Key, untyped};
-use crate::{ConfigKind, ImportedInstance, find_server};
+use crate::{ImportedInstance, find_server};
 
 /// Stands for a name that must not be printed.
 const HIDDEN_NAME: &str = "…";
@@ -30,7 +29,7 @@ pub(super) fn compare(
         });
         let may_be_edited =
             instance.server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);
-        let mut report = |span: Span, key: Option<&Key>, outcome| {
+        let mut report = |span: Span, key: Option<&LineKey>, outcome| {
             // An invalid line may be a placeholder for a script to replace.
             let outcome = match outcome {
                 LineOutcome::Rejected if may_be_edited => LineOutcome::Unreadable,
@@ -39,8 +38,8 @@ pub(super) fn compare(
             let position = sources.locate(span);
             let is_public = sources.mapped(span).provenance() < Provenance::Confidential;
             let name = match key {
-                Some(key) if is_public || key.is_known(instance.target) => printable_name(key),
-                Some(Key::User(_)) => format!("user {HIDDEN_NAME}"),
+                Some(key) if is_public || key.is_known(&instance.target) => printable_name(key),
+                Some(LineKey::User(_)) => format!("user {HIDDEN_NAME}"),
                 _ => HIDDEN_NAME.to_owned(),
             };
             let (file, line) = (position.file.to_owned(), position.start.line);
@@ -49,7 +48,7 @@ pub(super) fn compare(
                 line,
                 name,
                 outcome,
-                is_login: key.is_some_and(Key::is_login),
+                is_login: key.is_some_and(LineKey::is_login),
             });
         };
         for (span, key, outcome) in &original.skipped {
@@ -62,7 +61,7 @@ pub(super) fn compare(
                 report(*span, Some(key), outcome);
             }
         }
-        for (key, outcome) in node.iter().flat_map(|node| other_differences(instance, &original, node)) {
+        for (key, outcome) in node.iter().flat_map(|node| other_differences(&original, node)) {
             report(instance.server.declaration.span, Some(&key), outcome);
         }
     }
@@ -74,9 +73,12 @@ fn translate_primaries(
     original: &mut Original<'_>,
     address_in_spec: impl Fn(&str, u16) -> Option<[String; 2]>,
 ) {
-    let settings = original.snapshot.settings.iter_mut();
-    let primaries = settings.filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
-    for value in primaries.flat_map(|(_, values)| values).filter(|value| **value != Value::ReplicaOf(None)) {
+    let entries = original.config.entries().filter(|(key, _)| matches!(key.name(), "replicaof" | "monitor"));
+    let entries: Vec<_> = entries.map(|(key, entry)| (key.clone(), entry.clone())).collect();
+    for (key, entry) in entries {
+        let Some(value) = entry.value.known().filter(|value| **value != Value::ReplicaOf(None)) else {
+            continue;
+        };
         let mut args: Vec<String> =
             value.to_args().iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
         if let [host, port, ..] = args.as_slice()
@@ -84,61 +86,56 @@ fn translate_primaries(
         {
             args.splice(..2, address);
         }
-        *value = untyped(args);
+        original.config.set(key, vec![untyped(args)], entry.origin);
     }
 }
 
-fn line_outcome(key: &Key, original: &Original<'_>, node: &Rendered<'_>) -> LineOutcome {
-    let (before, after) = (&original.snapshot, &node.snapshot);
-    let derivation = node.derivations.get(key).copied();
+fn line_outcome(key: &LineKey, original: &Original<'_>, node: &Rendered<'_>) -> LineOutcome {
+    let derivation = if let LineKey::Setting(key) = key { node.derivation(key) } else { None };
     let is_equal = match key.name() {
         // The lines of the files that they name are compared instead.
-        "include" | "aclfile" if !after.has(key) => return LineOutcome::Redundant,
+        "include" | "aclfile" if !node.has(key) => return LineOutcome::Redundant,
         // Declared users carry the password.
-        "requirepass" if !after.users.is_empty() => {
-            before.agrees_with(after, &Key::User(DEFAULT_USER.to_owned()))
+        "requirepass" if node.node.deployment.is_server() && !node.node.deployment.users.is_empty() => {
+            original.agrees_with(&node.config, &LineKey::User(DEFAULT_USER.to_owned()))
         }
-        _ => before.agrees_with(after, key),
+        _ => original.agrees_with(&node.config, key),
     };
-    match (before.has(key) && is_equal, original.withheld.get(key), derivation) {
+    match (original.has(key) && is_equal, original.withheld.get(key), derivation) {
         (_, Some(reason @ (LineOutcome::Unreadable | LineOutcome::Rejected)), _)
         | (false, Some(reason), _) => *reason,
         (true, ..) if key.is_secret() => LineOutcome::Secret,
         (true, _, Some(derivation)) => LineOutcome::Derived(derivation),
-        (true, ..) if after.has(key) => LineOutcome::Used,
+        (true, ..) if node.has(key) => LineOutcome::Used,
         (true, ..) => LineOutcome::Redundant,
         (false, _, Some(derivation)) if !key.is_secret() => LineOutcome::Rederived(derivation),
-        (false, ..) if after.has(key) => LineOutcome::Different,
+        (false, ..) if node.has(key) => LineOutcome::Different,
         (false, ..) => LineOutcome::Unsupported,
     }
 }
 
 /// The differences in settings and users for which the input has no line.
-fn other_differences(
-    instance: &ImportedInstance<'_>,
-    original: &Original<'_>,
-    node: &Rendered<'_>,
-) -> Vec<(Key, LineOutcome)> {
-    let (before, after) = (&original.snapshot, &node.snapshot);
-    let mut keys: BTreeSet<Key> = before.settings.keys().chain(after.settings.keys()).cloned().collect();
-    keys.extend(after.users.keys().cloned().map(Key::User));
+fn other_differences(original: &Original<'_>, node: &Rendered<'_>) -> Vec<(LineKey, LineOutcome)> {
+    let differences = compare_configs(&original.config, &node.config);
+    // A default that differs comes from another version, which has a note of its own.
+    let settings = differences.settings.into_iter().map(|difference| difference.key);
+    let settings = settings.filter(|key| original.config.entry(key).or(node.config.entry(key)).is_some());
+    let mut keys: BTreeSet<LineKey> = settings.map(LineKey::Setting).collect();
+    keys.extend(differences.users.iter().filter_map(|user| Some(LineKey::User(user.name()?.to_owned()))));
     // It only holds the users.
-    keys.remove(&Key::Setting("aclfile".to_owned()));
-    let default_user = Key::User(DEFAULT_USER.to_owned());
-    if instance.server.kind != ConfigKind::Memcached {
-        keys.insert(default_user.clone());
-    }
-    keys.retain(|key| !original.spans.contains_key(key) && !before.agrees_with(after, key));
-    let outcome = |key: &Key| {
-        if *key == default_user || !after.has(key) { LineOutcome::Different } else { LineOutcome::Added }
+    keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
+    keys.retain(|key| !original.spans.contains_key(key));
+    let default_user = LineKey::User(DEFAULT_USER.to_owned());
+    let outcome = |key: &LineKey| {
+        if *key == default_user || !node.has(key) { LineOutcome::Different } else { LineOutcome::Added }
     };
     keys.iter().map(|key| (key.clone(), outcome(key))).collect()
 }
 
 /// Cuts off anything that is attached to a name, such as `=password`.
-fn printable_name(key: &Key) -> String {
+fn printable_name(key: &LineKey) -> String {
     let text = key.to_string();
-    let words = if matches!(key, Key::Setting(_)) { 1 } else { 2 };
+    let words = if matches!(key, LineKey::Setting(SettingKey::Setting(_))) { 1 } else { 2 };
     let name = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)).take(words);
     let name = name.collect::<Vec<_>>().join(" ");
     if name.is_empty() { HIDDEN_NAME.to_owned() } else { name }

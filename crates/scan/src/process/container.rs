@@ -62,6 +62,8 @@ struct Startup {
     remote_changes: Vec<Unknown>,
     /// The paths of the image's own scripts that ran.
     image_scripts: Vec<MappedText>,
+    /// Whether one of them starts the server itself, without a shell in between. Only then does it add modules.
+    is_started_by_image: bool,
 }
 
 impl Container {
@@ -163,6 +165,8 @@ impl Container {
                     Some((steps, facts)) => {
                         image_script::run(steps, facts, image.release, &mut call.process, loader);
                         startup.image_scripts.push(program);
+                        let next = call.process.args.first();
+                        startup.is_started_by_image |= next.is_some_and(|next| server_binary(next).is_some());
                         pending.push(call);
                     }
                     None if exits_immediately(&call.process.args) => {}
@@ -182,8 +186,9 @@ impl Container {
     ) -> ExistingServer {
         let mut server = ExistingServer::for_program(&self.name, &call.process.args);
         self.attach(&mut server, image);
-        server.has_modules =
-            image.loads_modules() && server.kind == ConfigKind::Server && !startup.image_scripts.is_empty();
+        if startup.is_started_by_image && server.kind == ConfigKind::Server {
+            server.module_image = image.facts;
+        }
         let unread = server.load(&call.process, loader);
         // A file is only certainly missing if nothing that we could not follow may have created it.
         if let Some(facts) = image.stock()

@@ -80,11 +80,6 @@ impl<'a> ContainerImage<'a> {
         [prefix, command].concat()
     }
 
-    pub(super) fn loads_modules(&self) -> bool {
-        let since = self.facts.and_then(|facts| facts.modules_since);
-        since.is_some_and(|since| self.release.is_none_or(|release| release.versions.first >= since))
-    }
-
     /// Adds the image's defaults to a server that has its own settings, and what is unknown about the image.
     pub(super) fn complete(&self, server: &mut ExistingServer, loader: &mut Loader<'_>) {
         let Some(facts) = self.facts.filter(|facts| Some(facts.engine) == server.engine) else {

@@ -1,28 +1,28 @@
 //! Reconstructs a configuration file from what a running server reports.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
 use cachewright_diagnostic::Span;
-use cachewright_live::{
-    Address, ClusterNodes, Identity, LiveSettings, NodeState, Observed, RequestError, SentinelState,
-    ServerState,
-};
+use cachewright_live::{Address, ClusterNodes, NodeState, Observed, RequestError, SentinelState};
 use cachewright_model::spec::MemoryFiles;
-use cachewright_model::users::password_hash;
-use cachewright_model::{Unknown, UnknownScope};
+use cachewright_model::users::{DEFAULT_USER, Users, compare_users, password_hash};
+use cachewright_model::{ConfigEntry, ServerConfig, SettingKey, Unknown, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::memcached::OptionSyntax;
-use cachewright_servers::catalog::sentinel::SentinelScope;
-use cachewright_servers::catalog::{SettingOwner, SpecialSyntax, Target, memcached, sentinel};
-use cachewright_servers::text::conf::write_directive;
-use cachewright_servers::value::{
-    Defaults, Value, option_value_from_stat, option_value_to_stat, parse_config_get,
+use cachewright_servers::catalog::{
+    Modules, SettingOwner, SpecialSyntax, Target, ValueKind, memcached, sentinel,
 };
+use cachewright_servers::text::acl::{AclRule, Sensitive, write_rule};
+use cachewright_servers::text::conf::write_directive;
+use cachewright_servers::value::Value;
 
 use crate::import::live::LiveImportError;
 use crate::{ConfigKind, ExistingServer, Loader, Stack};
+
+/// `-vvv` logs all that memcached can.
+const MAX_VERBOSITY: usize = 3;
 
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
 pub fn server_from_state(
@@ -31,32 +31,12 @@ pub fn server_from_state(
     state: &NodeState,
 ) -> Result<ExistingServer, LiveImportError> {
     let (kind, identity, text) = match state {
-        NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(address, state)),
+        NodeState::Server(state) => {
+            (ConfigKind::Server, &state.identity, server_conf(address, &state.config))
+        }
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
         NodeState::Memcached(state) => {
-            let rows = state.settings.as_ref().ok_or(LiveImportError::MayCrashMemcached)?;
-            let mut text = format!("--port={}\n", address.port);
-            for option in memcached::options().iter().filter(|option| option.name != "port") {
-                let Some(facts) = option.at(state.identity.version) else { continue };
-                let Some(row) = facts.stat.and_then(|stat| rows.get(stat.name)) else { continue };
-                let has_listen_address = option.name == "listen" && row != "NULL";
-                if !has_listen_address
-                    && option_value_to_stat(facts, None).is_none_or(|default| default == *row)
-                {
-                    continue;
-                }
-                let value = option_value_from_stat(facts, row);
-                let value = if facts.takes_value() { format!("={value}") } else { String::new() };
-                // Writing to a String cannot fail.
-                let _ = match option.syntax {
-                    OptionSyntax::Flag { long: Some(long), .. } => writeln!(text, "--{long}{value}"),
-                    OptionSyntax::Flag { short, long: None } => {
-                        writeln!(text, "-{short} {}", value.trim_start_matches('='))
-                    }
-                    OptionSyntax::Extended => writeln!(text, "-o {}{value}", option.name),
-                };
-            }
-            (ConfigKind::Memcached, &state.identity, text)
+            (ConfigKind::Memcached, &state.identity, memcached_options(address, &state.config)?)
         }
         NodeState::Unknown(error) => return Err(LiveImportError::Observe(error.clone())),
     };
@@ -75,12 +55,12 @@ pub fn server_from_state(
 
 fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
     // Sentinels got both commands in the same version.
-    let has_commands = |identity: &Identity| {
-        sentinel::behaviour(identity.target(), identity.version).is_none_or(|behaviour| behaviour.users)
+    let has_commands = |target: Target| {
+        sentinel::behaviour(target, target.versions.last).is_none_or(|behaviour| behaviour.users)
     };
-    let (settings, users) = match state {
-        NodeState::Server(state) => (&state.settings, &state.users),
-        NodeState::Sentinel(state) if has_commands(&state.identity) => (&state.settings, &state.users),
+    let config = match state {
+        NodeState::Server(state) => &state.config,
+        NodeState::Sentinel(state) if has_commands(state.config.target) => &state.config,
         NodeState::Sentinel(_) => {
             return vec![Unknown::new(
                 UnknownScope::AnySetting,
@@ -90,22 +70,19 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
         }
         NodeState::Memcached(_) | NodeState::Unknown(_) => return Vec::new(),
     };
-    let hidden = match state {
-        NodeState::Server(state) => state.hidden_settings_reason(),
-        _ => settings.as_ref().err().map(ToString::to_string),
-    };
-    let settings = hidden.map(|reason| {
+    let settings = config.hidden_reason().map(|reason| {
         Unknown::new(
             UnknownScope::AnySetting,
             span,
             format!("cannot read its settings with `CONFIG GET`: {reason}"),
         )
     });
-    let users = users.as_ref().err().map(|error| {
+    let unreadable_user = config.users.iter().find_map(|(_, account)| account.err());
+    let users = config.users.incomplete_reason().or(unreadable_user).map(|reason| {
         Unknown::new(
             UnknownScope::Setting("user".to_owned()),
             span,
-            format!("cannot read its users with `ACL LIST`: {error}"),
+            format!("cannot read its users: {reason}"),
         )
     });
     settings.into_iter().chain(users).collect()
@@ -134,69 +111,61 @@ fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
     }
 }
 
-fn server_conf(address: &Address, state: &ServerState) -> String {
-    let settings = state.known_settings();
-    let users = state.users.as_ref().map(|users| users.0.as_slice()).unwrap_or_default();
-    let identity = &state.identity;
-    let target = identity.target();
-    let password = settings.get("requirepass").filter(|password| !password.is_empty());
-    let defaults = Defaults::for_versions(target, target.versions);
+/// Whether the server would have the same value without a line for it.
+fn is_default(config: &ServerConfig, key: &SettingKey) -> bool {
+    // What it reports, its build has.
+    let mut target = config.target;
+    target.build.modules = Modules::ANY;
+    config.difference(&ServerConfig::new(config.kind, target), key).is_none()
+}
+
+/// The arguments of each line that gives a setting its value.
+fn lines(entry: &ConfigEntry) -> Vec<Vec<Vec<u8>>> {
+    match entry.value.password() {
+        Some(password) => vec![vec![password.to_vec()]],
+        None => entry.value.lines().iter().flat_map(Value::to_lines).collect(),
+    }
+}
+
+fn server_conf(address: &Address, config: &ServerConfig) -> String {
     let mut text =
-        if settings.get("port").is_some() { String::new() } else { format!("port {}\n", address.port) };
-    let mut seen = BTreeSet::new();
-    for name in settings.names() {
-        let Some(directive) = catalog::directive(target, name) else { continue };
-        let Some(facts) = directive.at(identity.version) else { continue };
-        let printed = settings.get(name).unwrap_or_default();
-        let is_unset = printed.is_empty() && (directive.secret || facts.name == "replicaof");
+        if config.value("port").is_some() { String::new() } else { format!("port {}\n", address.port) };
+    for (key, entry) in config.entries() {
+        let Some(directive) = catalog::directive(config.target, key.name()) else { continue };
+        let Some(facts) = directive.at(config.target.versions.last) else { continue };
         // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
-        let is_acl_file = facts.name == "aclfile";
-        if is_unset
-            || is_acl_file
-            || matches!(facts.kind, catalog::ValueKind::Special(SpecialSyntax::NotInFiles))
-            || !seen.insert(directive.name)
-        {
+        if facts.name == "aclfile" || facts.kind == ValueKind::Special(SpecialSyntax::NotInFiles) {
             continue;
         }
-        let value = parse_config_get(directive, identity.engine, identity.version, printed);
         // Keep defaults of settings that the spec derives: the derived value may differ from the default.
-        if directive.owner != SettingOwner::Ours && value.as_ref() == defaults.get(directive) {
-            continue;
-        }
-        for args in value.iter().flat_map(Value::to_lines) {
-            push_directive(&mut text, facts.name, &args);
+        if directive.owner == SettingOwner::Ours || !is_default(config, key) {
+            for args in lines(entry) {
+                push_directive(&mut text, facts.name, &args);
+            }
         }
     }
-    push_users(&mut text, users, password);
+    push_users(&mut text, &config.users, config.setting("requirepass").value.password());
     text
 }
 
-fn push_users(text: &mut String, users: &[Vec<u8>], password: Option<&[u8]>) {
+fn push_users(text: &mut String, users: &Users, password: Option<&[u8]>) {
+    let Some(default_user) = users.get(DEFAULT_USER) else { return };
+    // A server has the default user without a line for it.
+    if compare_users(users, &Users::from_rules(BTreeMap::new(), password, default_user.dialect)).is_empty() {
+        return;
+    }
     // `ACL LIST` shows only hashes. Replace the hash of `requirepass` with the password, so both share one variable.
-    let known_password = password.map(|password| {
-        let hash = format!("#{}", password_hash(password));
-        (hash, format!(">{}", String::from_utf8_lossy(password)))
-    });
-    for user in users {
-        let user = String::from_utf8_lossy(user);
-        let words: Vec<&str> = user.split(' ').filter(|word| !word.is_empty()).collect();
-        let default_rules = ["on", "nopass", "sanitize-payload", "~*", "&*", "+@all"];
-        let is_password = |word: &str| known_password.as_ref().is_some_and(|(hash, _)| hash == word);
-        let is_default_rule = |word: &&str| default_rules.contains(word) || is_password(word);
-        let is_default = words.get(1) == Some(&"default") && users.len() == 1;
-        // Skip the implicit default user.
-        if is_default
-            && ["on", "~*", "+@all"].iter().all(|word| words.contains(word))
-            && words.iter().any(|word| (*word == "nopass" && password.is_none()) || is_password(word))
-            && words[2..].iter().all(is_default_rule)
-        {
-            continue;
+    let write = |rule: &AclRule| match (rule, password) {
+        (AclRule::AddHash(hash), Some(password)) if hash.0 == password_hash(password) => {
+            write_rule(&AclRule::AddPassword(Sensitive(password.to_vec()))).or_else(|_| write_rule(rule))
         }
-        let args = words.iter().skip(1).map(|word| match &known_password {
-            Some((hash, password)) if hash == word => password.clone().into_bytes(),
-            _ => word.as_bytes().to_vec(),
-        });
-        push_directive(text, "user", &args.collect::<Vec<_>>());
+        _ => write_rule(rule),
+    };
+    for (name, account) in users.iter() {
+        let Ok(account) = account else { continue };
+        let mut args = vec![name.as_bytes().to_vec()];
+        args.extend(account.rules.iter().flat_map(write));
+        push_directive(text, "user", &args);
     }
 }
 
@@ -204,44 +173,68 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Liv
     if let Some(Err(error)) = &state.observed.monitored {
         return Err(LiveImportError::SentinelMasters(error.clone()));
     }
-    let identity = &state.identity;
-    let target = identity.target();
+    let config = &state.config;
     let mut text = format!("port {}\n", address.port);
-    let mut add = |words: &[&str]| {
-        let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
-        push_directive(&mut text, "sentinel", &args);
-    };
-    for (name, monitored) in state.observed.monitors() {
-        let quorum = monitored.quorum.ok_or(LiveImportError::SentinelMasters(RequestError::Malformed))?;
-        add(&[
-            "monitor",
-            name,
-            &monitored.primary.host,
-            &monitored.primary.port.to_string(),
-            &quorum.to_string(),
-        ]);
-        for (key, value) in &monitored.options {
-            let Some(known) = sentinel::directive(target, key) else { continue };
-            let facts = known
-                .at(identity.version)
-                .filter(|facts| facts.shown && known.scope == SentinelScope::Primary);
-            if facts.is_some_and(|facts| facts.name != "monitor" && facts.default != Some(value)) {
-                add(&[key, name, value]);
+    // Sentinel 6.0 needs `monitor` before the options of its primary.
+    let (monitors, others): (Vec<_>, Vec<_>) = config.entries().partition(|(key, _)| key.name() == "monitor");
+    if monitors.iter().any(|(_, entry)| entry.value.known().is_none()) {
+        return Err(LiveImportError::SentinelMasters(RequestError::Malformed));
+    }
+    for (key, entry) in monitors.into_iter().chain(others) {
+        // A spec derives `announce-ip`, so even an empty one matters.
+        if !key.is_known(&config.target) || key.name() != "announce-ip" && is_default(config, key) {
+            continue;
+        }
+        let name = key.name_in(&config.target);
+        for args in lines(entry) {
+            if let SettingKey::Setting(_) = key {
+                push_directive(&mut text, name, &args);
+            } else {
+                let words = [name].into_iter().chain(key.primary()).map(Vec::from);
+                push_directive(&mut text, "sentinel", &words.chain(args).collect::<Vec<_>>());
             }
         }
+    }
+    for (name, monitored) in state.observed.monitors() {
         for replica in monitored.replicas() {
-            add(&["known-replica", name, &replica.host, &replica.port.to_string()]);
+            let words = ["known-replica", name, &replica.host, &replica.port.to_string()].map(Vec::from);
+            push_directive(&mut text, "sentinel", &words);
         }
     }
-    for name in state.settings.iter().flat_map(LiveSettings::names) {
-        let value = state.settings.as_ref().ok().and_then(|settings| settings.get(name)).unwrap_or_default();
-        let value = String::from_utf8_lossy(value);
-        let known = sentinel::directive(target, name).and_then(|known| known.at(identity.version));
-        let is_set = !value.is_empty() && known.is_some_and(|facts| facts.default != Some(&*value));
-        if is_set || name == "announce-ip" {
-            add(&[name, &value]);
-        }
+    push_users(&mut text, &config.users, None);
+    Ok(text)
+}
+
+fn memcached_options(address: &Address, config: &ServerConfig) -> Result<String, LiveImportError> {
+    if config.hidden_reason().is_some() {
+        return Err(LiveImportError::MayCrashMemcached);
     }
-    push_users(&mut text, state.users.as_ref().map_or(&[], |users| &users.0), None);
+    let negation = |name: &str| {
+        let negates = |facts: &memcached::OptionFacts| facts.negates == Some(name);
+        memcached::options().iter().find(|option| option.at(config.target.versions.last).is_some_and(negates))
+    };
+    let mut text = format!("--port={}\n", address.port);
+    for (key, entry) in config.entries().filter(|(key, _)| key.name() != "port" && !is_default(config, key)) {
+        let (option, value) = match entry.value.known() {
+            Some(Value::Bool(true)) => (memcached::option(key.name()), None),
+            Some(Value::Bool(false)) => (negation(key.name()), None),
+            Some(value) => (memcached::option(key.name()), Some(value)),
+            None => continue,
+        };
+        // Only commands can change the rows that have no option.
+        let Some(option) = option else { continue };
+        let argument = |separator: char| value.map(|value| format!("{separator}{value}")).unwrap_or_default();
+        // Writing to a String cannot fail.
+        let _ = match option.syntax {
+            // A counter has no argument: it is given several times.
+            OptionSyntax::Flag { short, .. } if option.name == "verbose" => {
+                let count = config.number(option.name).unwrap_or(1_usize).min(MAX_VERBOSITY);
+                writeln!(text, "-{}", short.to_string().repeat(count))
+            }
+            OptionSyntax::Flag { long: Some(long), .. } => writeln!(text, "--{long}{}", argument('=')),
+            OptionSyntax::Flag { short, long: None } => writeln!(text, "-{short}{}", argument(' ')),
+            OptionSyntax::Extended => writeln!(text, "-o {}{}", option.name, argument('=')),
+        };
+    }
     Ok(text)
 }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{MappedText, SourceId, Span, Spanned, Syntax};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Unknown, UnknownScope};
+use cachewright_servers::catalog::image::Image;
 use cachewright_servers::catalog::{Engine, Release};
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
@@ -43,8 +44,8 @@ pub struct ExistingServer {
     pub release: Option<Spanned<Release>>,
     /// Whether a directory walk found its file, which may then be meant for an old release.
     pub may_be_outdated: bool,
-    /// Whether its image loads modules.
-    pub has_modules: bool,
+    /// Its image, if the script of that starts it and so adds the image's modules.
+    pub module_image: Option<&'static Image>,
     /// `None` for a configuration file alone.
     pub runtime: Option<Runtime>,
     /// Its files and command-line options. Each source is mapped text, not a file.
@@ -76,7 +77,7 @@ impl ExistingServer {
             engine: None,
             release: None,
             may_be_outdated: false,
-            has_modules: false,
+            module_image: None,
             runtime: None,
             docs: Vec::new(),
             order: Vec::new(),
@@ -86,6 +87,12 @@ impl ExistingServer {
             unknowns: Vec::new(),
             public_words: PublicWords::default(),
         }
+    }
+
+    /// Whether its image loads modules.
+    pub fn has_modules(&self) -> bool {
+        let version = self.release.map(|release| release.versions.first);
+        self.module_image.is_some_and(|image| image.modules(version).next().is_some())
     }
 
     /// The server that a configuration file describes.

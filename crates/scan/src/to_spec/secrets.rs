@@ -5,10 +5,10 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
-use cachewright_model::UnknownScope;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
+use cachewright_model::{Secret, SecretSource, UnknownScope};
 use regex::Regex;
 
 use super::server::password_variable;
@@ -106,14 +106,14 @@ impl ImportedSecrets {
         let known = self.variables.iter().filter(|(_, variable)| variable.is_known);
         known.map(|(password, variable)| (variable.name.as_str(), password.as_slice()))
     }
+}
 
-    /// The password or placeholder that a reference replaces.
-    pub fn resolve(&self, reference: &SecretRef) -> Option<&[u8]> {
+/// Gives the password or placeholder that a reference replaces.
+impl SecretSource for ImportedSecrets {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
         let SecretRef::Env(name) = reference else { return None };
-        self.variables
-            .iter()
-            .find(|(_, variable)| variable.name == *name)
-            .map(|(password, _)| password.as_slice())
+        let (password, _) = self.variables.iter().find(|(_, variable)| variable.name == *name)?;
+        Some(Secret(password.clone()))
     }
 }
 

@@ -50,7 +50,9 @@ pub struct Image {
     pub volume: Option<PathBuf>,
     /// Directives that are patched into the binary, so they apply with any command or file.
     pub compiled_defaults: Option<String>,
-    pub modules_since: Option<Version>,
+    /// The modules that its script loads if it starts the server itself.
+    #[serde(default)]
+    modules: Vec<ImageModule>,
     /// The image has no configuration files outside these paths.
     #[serde(default)]
     pub own_files: Vec<PathBuf>,
@@ -66,6 +68,16 @@ pub struct Image {
     pub reads_file_variables: bool,
     /// Script names by the end of their path.
     scripts: BTreeMap<PathBuf, String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ImageModule {
+    /// The name of its file, without `.so`.
+    name: String,
+    since: Option<Version>,
+    /// The first version without it.
+    until: Option<Version>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -122,6 +134,18 @@ pub fn script(name: &str) -> &'static [ScriptStep] {
 }
 
 impl Image {
+    /// The names of the modules that it loads in a version, or in the newest one.
+    pub fn modules(&self, version: Option<Version>) -> impl Iterator<Item = &str> {
+        let loaded = self.modules.iter().filter(move |module| match version {
+            Some(version) => {
+                module.since.is_none_or(|since| since <= version)
+                    && module.until.is_none_or(|until| version < until)
+            }
+            None => module.until.is_none(),
+        });
+        loaded.map(|module| module.name.as_str())
+    }
+
     pub fn script_at(&self, path: &str) -> Option<&'static [ScriptStep]> {
         self.scripts.iter().find(|(end, _)| Path::new(path).ends_with(end)).map(|(_, name)| script(name))
     }

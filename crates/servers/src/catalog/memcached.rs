@@ -294,7 +294,7 @@ pub fn option_by_short_flag(letter: char) -> Option<&'static MemcachedOption> {
 }
 
 /// The option for this row of `stats settings`; if there are several, the one that is not a negation.
-pub(crate) fn option_by_stat_name(row: &str) -> Option<&'static MemcachedOption> {
+pub fn option_by_stat_name(row: &str) -> Option<&'static MemcachedOption> {
     let prints =
         |facts: &OptionFacts| facts.stat.is_some_and(|stat| stat.name == row) && facts.negates.is_none();
     options().iter().find(|option| option.revisions.iter().any(prints) && !option.name.starts_with("no_"))

@@ -1,5 +1,6 @@
 //! Values of memcached's options as `stats settings` prints them (`process_stat_settings` in memcached.c).
 
+use super::value::Value;
 use crate::catalog::memcached::{OptionFacts, OptionValue, StatFormat};
 
 /// How `stats settings` prints a canonical value, or the default if there is no value. `None` if that is unknown.
@@ -44,6 +45,27 @@ pub fn option_value_from_stat(facts: &OptionFacts, row: &str) -> String {
     converted.unwrap_or_else(|| row.to_owned())
 }
 
+/// The typed value of an option, from its canonical argument, its default, or [`option_value_from_stat`]. A switch is
+/// on unless the text is `off`.
+pub fn option_value(facts: &OptionFacts, text: &str) -> Value {
+    let number = match facts.value {
+        OptionValue::Switch | OptionValue::Ignored { takes_value: false } => {
+            return Value::Bool(text != "off");
+        }
+        OptionValue::Counter | OptionValue::Atoi(_) | OptionValue::Strtol(_) | OptionValue::Strtoul(_) => {
+            text.parse().ok()
+        }
+        OptionValue::Size(_) => size_in_bytes(text).and_then(|bytes| bytes.parse().ok()),
+        // `1.50` and `1.5` are the same number.
+        OptionValue::Atof { .. } | OptionValue::Strtod { .. } => match text.parse::<f64>() {
+            Ok(number) => return Value::Text(number.to_string().into_bytes()),
+            Err(_) => None,
+        },
+        _ => None,
+    };
+    number.map_or_else(|| Value::Text(text.into()), Value::Integer)
+}
+
 fn opposite(word: &str) -> Option<&'static str> {
     match word {
         "yes" => Some("no"),
@@ -61,7 +83,7 @@ fn size_in_bytes(text: &str) -> Option<String> {
         b'm' => (&text[..text.len() - 1], 1024 * 1024),
         _ => (text, 1),
     };
-    Some((number.parse::<u64>().ok()? * factor).to_string())
+    Some(number.parse::<u64>().ok()?.checked_mul(factor)?.to_string())
 }
 
 #[cfg(test)]

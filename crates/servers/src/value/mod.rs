@@ -53,11 +53,13 @@ pub use self::integer::convert_to_unit;
 pub use self::lines::combine_lines;
 pub use self::memcached::validate_option;
 pub use self::memcached_rules::{NO_TLS_PREFIX, option_conflicts};
-pub use self::memcached_stats::{option_value_from_stat, option_value_to_stat};
+pub use self::memcached_stats::{option_value, option_value_from_stat, option_value_to_stat};
 pub use self::output_limits::{BufferLimit, OutputLimits};
 pub use self::renames::{CommandRenames, RenameError};
 pub use self::save::SavePoint;
-pub use self::sentinel::{HostnamePolicy, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel};
+pub use self::sentinel::{
+    HostnamePolicy, check_sentinel_rewrite, sentinel_value, to_sentinel_lines, validate_sentinel,
+};
 pub use self::spec_value::{ShapeError, SpecValue, args_to_spec_string, takes_list, to_conf_lines};
 pub use self::units::{
     format_bytes, format_size, format_size_rounded, normalize_size, parse_duration, parse_size,

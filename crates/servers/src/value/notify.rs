@@ -21,7 +21,7 @@ impl KeyspaceEvents {
     }
 
     /// Whether every class of `other` is in the set.
-    const fn has(self, other: KeyspaceEvents) -> bool {
+    pub const fn has(self, other: KeyspaceEvents) -> bool {
         self.0 & other.0 == other.0
     }
 

@@ -55,6 +55,17 @@ pub fn validate_sentinel<A: AsRef<[u8]>>(
     })
 }
 
+/// The typed value of a directive's canonical arguments. Several arguments stay [`Value::Args`].
+pub fn sentinel_value(facts: &SentinelFacts, args: Vec<Vec<u8>>) -> Value {
+    let ([definition], [arg]) = (facts.args, args.as_slice()) else { return Value::Args(args) };
+    let number = std::str::from_utf8(arg).ok().and_then(|text| text.parse().ok());
+    match (definition.kind, number) {
+        (SentinelArgKind::Atoi(_) | SentinelArgKind::Epoch, Some(number)) => Value::Integer(number),
+        (SentinelArgKind::Bool, _) => Value::Bool(arg.eq_ignore_ascii_case(b"yes")),
+        _ => Value::Text(arg.clone()),
+    }
+}
+
 /// How host names are treated.
 #[derive(Clone, Copy)]
 enum NameResolution {

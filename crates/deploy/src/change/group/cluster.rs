@@ -401,8 +401,7 @@ impl<'s> ClusterComparison<'s> {
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
 fn allows_migration(member: &ObservedMember<'_>) -> bool {
-    let settings = member.server.reported.settings.as_ref();
-    !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
+    member.server.reported.config.boolean("cluster-allow-replica-migration") != Some(false)
 }
 
 /// `effect` says what `apply` does about a difference.
@@ -412,6 +411,5 @@ fn apply_action(effect: &str) -> Action {
 
 /// Whether cluster mode is off on a server.
 pub(crate) fn is_disabled(reported: &ServerState) -> bool {
-    let settings = reported.settings.as_ref();
-    settings.is_ok_and(|settings| settings.get("cluster-enabled") == Some(b"no".as_slice()))
+    reported.config.boolean("cluster-enabled") == Some(false)
 }

@@ -1,23 +1,15 @@
-//! Compares how sentinels monitor each deployment: the options, the address and the state of the primary, and the
-//! replicas and other sentinels that they know.
-//!
-//! No version shows `auth-user`, `auth-pass`, `rename-command` and `master-reboot-down-after-period`
-//! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
+//! Compares how sentinels monitor each deployment: the address and the state of the primary, and the replicas and other
+//! sentinels that they know. Their options are settings like any other.
 
-use std::collections::BTreeMap;
-
-use cachewright_live::{
-    Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, Role, SentinelState, SetMember,
-};
+use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, Role, SetMember};
 use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, SettingValue};
-use cachewright_servers::catalog::sentinel::{SentinelScope, directive, directives};
+use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::text::conf::quote_conf;
 use cachewright_servers::value::Value;
 
 use super::instances::{InstanceMatches, match_instances, may_be_same};
 use super::roles::{is_disconnected, monitored_address};
 use super::states::StateIndex;
-use crate::change::sentinel::{has_name, value_or_default};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, ServerCommand, Subject};
 
 /// Adds the differences for each deployment that a sentinel should monitor.
@@ -41,7 +33,6 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 deployment,
                 initial_primary,
                 monitor,
-                reported,
                 states: &by_name,
                 servers: ObservedSet::from_spec(model, deployment, |node| by_name.observed(node)),
             };
@@ -58,7 +49,6 @@ struct MonitorComparison<'s> {
     deployment: &'s Deployment,
     initial_primary: &'s Node,
     monitor: &'s Monitor,
-    reported: &'s SentinelState,
     states: &'s StateIndex<'s>,
     servers: ObservedSet<'s>,
 }
@@ -78,7 +68,6 @@ impl<'s> MonitorComparison<'s> {
             out.push(self.not_monitored_change());
             return;
         };
-        self.compare_options(&monitored.options, out);
         let primary = self.known_primary(&monitored.primary);
         out.extend(self.compare_primary_address(&monitored.primary, &primary));
         out.extend(self.check_primary_state(&monitored.primary));
@@ -130,46 +119,6 @@ impl<'s> MonitorComparison<'s> {
         let has_replicas = !self.servers.member(&primary.id.0)?.observed?.replicas().is_empty();
         let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
         (all_answered && (has_replicas || nodes.len() == 1)).then_some(primary)
-    }
-
-    /// Compares the quorum and all options in `SENTINEL MASTERS`.
-    fn compare_options(&self, fields: &BTreeMap<String, String>, out: &mut Vec<Change>) {
-        let name = self.monitor.master_name.as_str();
-        let set = |option: &str, value: &str| Action::command(["SENTINEL", "SET", name, option, value]);
-        let live = |name: &str| fields.get(name).map_or("", String::as_str);
-        let quorum = self.monitor.quorum.value.to_string();
-        if live("quorum") != quorum {
-            let difference = self.changed("quorum", &quorum, live("quorum"));
-            out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.monitor.quorum.span)));
-        }
-        // The declared settings do not apply to a different engine.
-        let identity = &self.reported.identity;
-        if identity.engine != self.sentinel_set.target.engine {
-            return;
-        }
-        for directive in directives(identity.engine) {
-            let Some(facts) = directive.at(identity.version).filter(|facts| facts.shown) else { continue };
-            let Some(option) = facts.sentinel_set.filter(|option| *option != "quorum") else { continue };
-            if directive.scope != SentinelScope::Primary {
-                continue;
-            }
-            let declared = self.monitor.settings.list().find(|setting| has_name(directive, &setting.name));
-            let wanted = value_or_default(declared, facts);
-            if live(facts.name) == wanted {
-                continue;
-            }
-            let action =
-                if facts.scripts_must_be_allowed && !scripts_allowed(self.sentinel_set, self.sentinel) {
-                    Action::Restart
-                } else {
-                    set(option, wanted)
-                };
-            let difference = self.changed(facts.name, wanted, live(facts.name)).action(action);
-            out.push(match declared {
-                Some(setting) => difference.with_span(setting.origin.span()),
-                None => Change { class: ChangeClass::NotInSpec, ..difference },
-            });
-        }
     }
 
     fn known_primary(&self, instance: &Instance) -> PrimaryMatch<'s> {

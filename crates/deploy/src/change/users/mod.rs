@@ -4,18 +4,13 @@ mod commands;
 mod wording;
 
 use cachewright_diagnostic::pluralize;
-use cachewright_live::{Identity, RequestError};
 use cachewright_model::spec::UserPassword;
-use cachewright_model::users::{
-    AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
-};
-use cachewright_model::{AnyNode, SecretSource};
-use cachewright_servers::text::acl::Sensitive;
+use cachewright_model::users::{AccessDifference, Account, DEFAULT_USER, UserDifference, Users, UsersOrigin};
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
 use super::secrets::missing_secret_reason;
-use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, ServerCommand, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, ServerCommand, Subject};
 
 /// The note for a server without a password.
 pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
@@ -26,32 +21,16 @@ const PASSWORD_LOCKOUT: &str =
     "clients with other passwords can then no longer log in. Make sure that none of these uses one";
 const REMOVAL: &str = "deleting it disconnects its clients";
 
-/// The users that a running server lists, and those that it should have.
-pub(super) fn listed_and_declared(
-    node: &AnyNode<'_>,
-    identity: &Identity,
-    listed: &Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
-    secrets: &dyn SecretSource,
-) -> [Users; 2] {
-    let dialect = AclDialect::for_node(node, identity.engine, identity.version);
-    let listed = match listed {
-        Ok(lines) => Users::from_acl_list(&lines.0, dialect),
-        Err(error) => Users::unknown(format!("ACL LIST: {error}")),
-    };
-    [listed, Users::from_spec(node, dialect, secrets)]
-}
-
-/// The users that a node has on its declared version.
-pub(crate) fn declared(node: &AnyNode<'_>, secrets: &dyn SecretSource) -> Users {
-    let target = node.target();
-    Users::from_spec(node, AclDialect::for_node(node, target.engine, target.versions.last), secrets)
-}
-
 /// What it takes to get from the `old` users to the `new` ones. With `requirepass_differs`, the password of the default
 /// user is reported already.
-pub(crate) fn changes(old: &Users, new: &Users, requirepass_differs: bool) -> Vec<Change> {
+pub(super) fn changes(
+    differences: Vec<UserDifference<'_>>,
+    old: &Users,
+    new: &Users,
+    requirepass_differs: bool,
+) -> Vec<Change> {
     let mut changes = Vec::new();
-    for difference in compare_users(old, new) {
+    for difference in differences {
         let subject = Subject::User(difference.name().unwrap_or("*").to_owned());
         let skips_passwords = requirepass_differs && difference.name() == Some(DEFAULT_USER);
         match difference {
@@ -77,35 +56,21 @@ pub(crate) fn changes(old: &Users, new: &Users, requirepass_differs: bool) -> Ve
 }
 
 fn added(name: &str, new: &Account) -> Change {
-    let commands = commands::create(name, new);
-    let action = if new.is_open() { exposure(commands) } else { Action::Commands(commands) };
-    Change::new(
-        Subject::User(name.to_owned()),
-        ChangeClass::Changed,
-        display_rules(new),
-        ComparedValue::Absent,
-    )
-    .action(action)
-    .with_span(new.span)
+    let subject = Subject::User(name.to_owned());
+    let change = Change::new(subject, ChangeClass::Changed, display_rules(new), ComparedValue::Absent);
+    let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span);
+    if new.is_open() { change.risky(Risk::Exposure, EXPOSURE) } else { change }
 }
 
 fn removed(name: &str, old: &Account) -> Change {
+    let subject = Subject::User(name.to_owned());
+    let change = Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, display_rules(old));
     let commands = vec![ServerCommand::new(["ACL", "DELUSER", name])];
-    Change::new(
-        Subject::User(name.to_owned()),
-        ChangeClass::NotInSpec,
-        ComparedValue::Absent,
-        display_rules(old),
-    )
-    .action(lockout(name, REMOVAL, commands))
+    Change { hazard: Some(lockout(name, REMOVAL)), ..change.action(Action::Commands(commands)) }
 }
 
-fn exposure(commands: Vec<ServerCommand>) -> Action {
-    Action::Risky { kind: Some(Risk::Exposure), risk: EXPOSURE.to_owned(), user: None, commands }
-}
-
-fn lockout(name: &str, risk: &str, commands: Vec<ServerCommand>) -> Action {
-    Action::Risky { kind: Some(Risk::Lockout), risk: risk.to_owned(), user: Some(name.to_owned()), commands }
+fn lockout(name: &str, warning: &str) -> Hazard {
+    Hazard::new(Risk::Lockout, warning).for_user(name)
 }
 
 fn unknown_password_reason(password: &UserPassword) -> String {
@@ -151,17 +116,17 @@ impl ChangedUser<'_> {
     /// One command replaces all rules, so that the user is never without permissions.
     fn permission_changes(&self, mut shown: AccessDifference) -> Vec<Change> {
         let commands = commands::update(self.name, self.old, self.new, self.access);
-        let action = if self.new.is_open() && !self.old.is_open() {
-            exposure(commands)
+        let hazard = if self.new.is_open() && !self.old.is_open() {
+            Some(Hazard::new(Risk::Exposure, EXPOSURE))
         } else if self.locks_out() {
-            lockout(self.name, LOCKOUT, commands)
+            Some(lockout(self.name, LOCKOUT))
         } else {
-            Action::Commands(commands)
+            None
         };
         let mut notes = describe_live(&shown);
         // New passwords need not wait for a risky change. But with `nopass`, adding one would make everyone need it.
         let mut passwords = None;
-        if matches!(action, Action::Risky { .. }) && !self.old.permissions.nopass {
+        if hazard.is_some() && !self.old.permissions.nopass {
             passwords = self.added_passwords(&shown);
             shown.added_passwords.clear();
         }
@@ -171,8 +136,10 @@ impl ChangedUser<'_> {
         if allows_anonymous_access {
             notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
         }
-        let change = self.change(display_rules(self.new), display_rules(self.old), shown).action(action);
-        let change = Change { allows_anonymous_access, ..self.note_if_running(change, notes.join("; ")) };
+        let change = self.change(display_rules(self.new), display_rules(self.old), shown);
+        let change = change.action(Action::Commands(commands));
+        let change =
+            Change { hazard, allows_anonymous_access, ..self.note_if_running(change, notes.join("; ")) };
         std::iter::once(change).chain(passwords).collect()
     }
 
@@ -184,7 +151,10 @@ impl ChangedUser<'_> {
         let (note, is_lockout) = (prevention(&shown.lost), !shown.lost.is_empty());
         let access = AccessDifference { added_passwords: Vec::new(), removed_passwords: Vec::new(), ..shown };
         let change = self.change(display_rules(self.new), display_rules(self.old), access);
-        Some(Change { note, action: is_lockout.then(|| lockout(self.name, LOCKOUT, Vec::new())), ..change })
+        if !is_lockout {
+            return Some(change);
+        }
+        Some(Change { note, hazard: Some(lockout(self.name, LOCKOUT)), ..change.action(Action::Restart) })
     }
 
     /// Adding passwords disconnects no one, whatever else differs.
@@ -207,20 +177,16 @@ impl ChangedUser<'_> {
             return None;
         }
         let commands = commands::replace_passwords(self.name, self.new);
-        let action = if self.locks_out() {
-            lockout(self.name, PASSWORD_LOCKOUT, commands)
-        } else {
-            Action::Commands(commands)
-        };
+        let hazard = self.locks_out().then(|| lockout(self.name, PASSWORD_LOCKOUT));
         let live = ComparedValue::Text(pluralize(removed.len(), "other password"));
         let access = AccessDifference { removed_passwords: removed.clone(), ..AccessDifference::default() };
-        let change = self.change(ComparedValue::Absent, live, access).action(action);
+        let change = self.change(ComparedValue::Absent, live, access).action(Action::Commands(commands));
         let note = format!(
             "{} {} not in the spec",
             pluralize(removed.len(), "accepted password"),
             verb(removed.len())
         );
-        Some(Change { class: ChangeClass::NotInSpec, ..self.note_if_running(change, note) })
+        Some(Change { class: ChangeClass::NotInSpec, hazard, ..self.note_if_running(change, note) })
     }
 
     fn note_if_running(&self, change: Change, note: String) -> Change {

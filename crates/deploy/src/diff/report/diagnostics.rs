@@ -4,9 +4,9 @@ use cachewright_diagnostic::output::ci;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::{Diagnostic, Level};
 
-use super::{DeploymentSection, DiffReport, action_label, describe_value_change, risk, sections};
+use super::{DeploymentSection, DiffReport, sections};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
-use crate::change::{Change, Subject};
+use crate::change::{Change, Subject, wording};
 
 pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
     let mut suites: Vec<Suite> =
@@ -37,12 +37,12 @@ fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) ->
 }
 
 fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change: &Change) -> Diagnostic {
-    let rule = match risk(change) {
+    let rule = match change.hazard {
         _ if change.needs_restart() => NEEDS_RESTART,
         Some(_) => RISKY_CHANGE,
         None => PLANNED_CHANGE,
     };
-    let details: Vec<String> = [describe_value_change(change), action_label(change)]
+    let details: Vec<String> = [wording::describe(change), wording::cost(change)]
         .into_iter()
         .filter(|text| !text.is_empty())
         .collect();
@@ -50,5 +50,5 @@ fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change:
     let title = if nodes.is_empty() { format!("{deployment}: {title}") } else { title };
     let diagnostic =
         Diagnostic::new(rule, change.span.unwrap_or(report.default_span), title).on_nodes(nodes.to_vec());
-    risk(change).into_iter().chain(change.note.as_deref()).fold(diagnostic, Diagnostic::note)
+    wording::warnings(change).fold(diagnostic, Diagnostic::note)
 }

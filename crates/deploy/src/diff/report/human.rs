@@ -7,8 +7,8 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, GREEN, RED};
 
-use super::{DiffReport, action_label, describe_value_change, risk, sections, summary};
-use crate::change::{Change, Subject};
+use super::{DiffReport, sections, summary};
+use crate::change::{Change, Subject, wording};
 
 pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
     let paint = |style: anstyle::Style, text: &str| {
@@ -29,8 +29,8 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
                 let _ = writeln!(out, "  {}", group.nodes.join(", "));
             }
             for change in &group.changes {
-                for warning in risk(change).into_iter().chain(change.note.as_deref()) {
-                    let line = format!("    ! {}: {warning}\n", change.subject);
+                for warning in wording::warnings(change) {
+                    let line = format!("    ! {}\n", escape_controls_inline(&warning));
                     out.push_str(&paint(ERROR_STYLE, &line));
                 }
             }
@@ -38,13 +38,12 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
             let (files, changes): (Vec<&Change>, Vec<&Change>) =
                 group.changes.iter().partition(|change| change.subject == Subject::Files);
             for change in changes {
-                let values = escape_controls_inline(&describe_value_change(change)).into_owned();
-                table.row([format!("    {}", change.subject), values, action_label(change)]);
+                let values = escape_controls_inline(&wording::describe(change)).into_owned();
+                table.row([format!("    {}", change.subject), values, wording::cost(change)]);
             }
             out.push_str(&table.render(None));
             for change in files {
-                let _ =
-                    writeln!(out, "    files: {}", escape_controls_inline(&describe_value_change(change)));
+                let _ = writeln!(out, "    files: {}", escape_controls_inline(&wording::describe(change)));
             }
         }
         out.push('\n');

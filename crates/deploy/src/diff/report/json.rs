@@ -4,7 +4,7 @@ use cachewright_diagnostic::output::{help, json};
 use cachewright_diagnostic::{Level, Sources};
 use serde::Serialize;
 
-use super::{DiffReport, UpgradeMessage, risk, upgrade_messages};
+use super::{DiffReport, UpgradeMessage, upgrade_messages};
 use crate::change::users::describe_edit;
 use crate::change::{Action, Change, ComparedValue, Subject};
 
@@ -62,10 +62,11 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
         kind: "rule",
         name: Some(message.rule.name),
         old: None,
-        new: Some(upgrade.label()),
+        new: Some(upgrade.label().to_owned()),
         effect: None,
         cost: is_error.then_some("restart"),
         risk: is_error.then(|| upgrade.text()),
+        risk_kind: None,
         note: (!is_error).then(|| upgrade.text()),
         file: Some(&message.fields.file),
         line: message.fields.line,
@@ -73,9 +74,9 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
 }
 
 fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
-    let text = |value: &'a ComparedValue| match value {
-        ComparedValue::Text(text) => Some(text.as_str()),
-        ComparedValue::Secret => Some("(secret)"),
+    let text = |value: &ComparedValue| match value {
+        ComparedValue::Text(text) => Some(text.clone()),
+        ComparedValue::Secret | ComparedValue::Reference(_) => Some(value.to_string()),
         ComparedValue::Absent | ComparedValue::Unknown => None,
     };
     let location = change.span.map(|span| sources.locate(span));
@@ -87,14 +88,14 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         effect: change.access.as_deref().map(describe_edit),
         cost: match &change.action {
             _ if change.subject == Subject::Server => None,
-            Some(_) if matches!(change.subject, Subject::Keyspace(_)) => Some("by-hand"),
+            _ if matches!(change.subject, Subject::Keyspace(_)) && change.hazard.is_some() => Some("by-hand"),
             Some(Action::Commands(_)) => Some("live"),
-            Some(Action::Risky { commands, .. }) if !commands.is_empty() => Some("live"),
-            Some(Action::Risky { .. } | Action::Restart) => Some("restart"),
+            Some(Action::Restart) => Some("restart"),
             Some(Action::Manual(_) | Action::Edit(..)) => Some("by-hand"),
             None => None,
         },
-        risk: risk(change).map(str::to_owned),
+        risk: change.hazard.as_ref().map(|hazard| hazard.warning.clone()),
+        risk_kind: change.risk().map(|kind| kind.to_string()),
         note: change.note.clone().or_else(|| match &change.action {
             Some(Action::Edit(help, syntax)) => Some(help::render(help, *syntax)),
             Some(Action::Manual(text)) => Some(text.clone()),
@@ -134,11 +135,12 @@ struct DeploymentJson<'a> {
 struct ChangeJson<'a> {
     kind: &'static str,
     name: Option<&'a str>,
-    old: Option<&'a str>,
-    new: Option<&'a str>,
+    old: Option<String>,
+    new: Option<String>,
     effect: Option<String>,
     cost: Option<&'static str>,
     risk: Option<String>,
+    risk_kind: Option<String>,
     note: Option<String>,
     file: Option<&'a str>,
     line: Option<usize>,

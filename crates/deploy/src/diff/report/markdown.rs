@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 
 use cachewright_diagnostic::escape::markdown::{code, text};
 
-use super::{DiffReport, action_label, describe_value_change, risk, sections, summary};
+use super::{DiffReport, sections, summary};
+use crate::change::wording;
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
     let mut out = format!("**{}**\n", summary(report.diff.summary()));
@@ -22,14 +23,14 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             for change in &group.changes {
                 let cells = [
                     code(&change.subject.to_string()),
-                    code(&describe_value_change(change)),
-                    text(&action_label(change)),
+                    code(&wording::describe(change)),
+                    text(&wording::cost(change)),
                 ];
                 let _ = writeln!(out, "| {} |", cells.join(" | "));
             }
             for change in &group.changes {
-                for warning in risk(change).into_iter().chain(change.note.as_deref()) {
-                    let _ = write!(out, "\n> **{}**: {}\n", text(&change.subject.to_string()), text(warning));
+                for warning in wording::warnings(change) {
+                    let _ = write!(out, "\n> {}\n", text(&warning));
                 }
             }
         }

@@ -11,14 +11,13 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::output::ci::CiFormat;
 use cachewright_diagnostic::output::json::CheckReport;
+use cachewright_diagnostic::output::messages;
 use cachewright_diagnostic::output::messages::Message;
-use cachewright_diagnostic::output::{help, messages};
 use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
 use cachewright_model::{Model, sentinels_dir};
 
+use crate::change::Change;
 use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
-use crate::change::users::describe_edit;
-use crate::change::{Action, Change, ComparedValue, Subject};
 use crate::diff::{Diff, DiffSummary, UpgradeDiagnostics};
 use crate::plan::Step;
 
@@ -138,74 +137,6 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     }
     all.sort_by_key(|(_, upgrade)| upgrade.message.level);
     all
-}
-
-/// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
-fn action_label(change: &Change) -> String {
-    match (&change.subject, &change.action) {
-        (Subject::Server | Subject::Replacement | Subject::Keyspace(_), Some(Action::Risky { .. })) => {
-            "check first".to_owned()
-        }
-        (Subject::File(_), None) => "next start".to_owned(),
-        (_, None) => String::new(),
-        (_, Some(Action::Commands(_))) => "live".to_owned(),
-        (_, Some(Action::Risky { commands, .. })) if !commands.is_empty() => "live, check first".to_owned(),
-        (_, Some(Action::Risky { .. })) => "restart, check first".to_owned(),
-        (_, Some(Action::Restart)) => "restart".to_owned(),
-        (_, Some(Action::Manual(text))) => text.clone(),
-        (_, Some(Action::Edit(help, syntax))) => help::render(help, *syntax),
-    }
-}
-
-/// What can go wrong with a change.
-fn risk(change: &Change) -> Option<&str> {
-    match &change.action {
-        Some(Action::Risky { risk, .. }) => Some(risk),
-        _ => None,
-    }
-}
-
-/// Describes the old and new value. Long values are reduced to the part that differs.
-fn describe_value_change(change: &Change) -> String {
-    if let Some(access) = &change.access {
-        return describe_edit(access);
-    }
-    let (old, new) = (&change.live, &change.wanted);
-    match (&change.subject, old, new) {
-        (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
-        (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
-        (Subject::Server, ..) => format!("renamed from {old}"),
-        (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
-        (Subject::Data | Subject::Replacement, ..)
-        | (Subject::File(_), ComparedValue::Unknown, _)
-        | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
-        (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
-        (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
-        (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
-        (_, ComparedValue::Secret, ComparedValue::Secret) => "new secret".to_owned(),
-        (_, ComparedValue::Text(old), ComparedValue::Text(new))
-            if old.len() + new.len() > MAX_FULL_VALUES_LEN =>
-        {
-            elide_common_words(old, new)
-        }
-        _ => format!("{old} → {new}"),
-    }
-}
-
-/// Longer values are reduced to what differs.
-const MAX_FULL_VALUES_LEN: usize = 60;
-
-/// Formats `old → new`, replacing their common leading and trailing words with `…`.
-fn elide_common_words(old: &str, new: &str) -> String {
-    let (old, new): (Vec<&str>, Vec<&str>) = (old.split(' ').collect(), new.split(' ').collect());
-    let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
-    let (old, new) = (&old[start..], &new[start..]);
-    let end = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new).count();
-    let part = |words: &[&str]| {
-        let (before, after) = (if start > 0 { "… " } else { "" }, if end > 0 { " …" } else { "" });
-        format!("{before}{}{after}", words[..words.len() - end].join(" "))
-    };
-    format!("{} → {}", part(old), part(new))
 }
 
 /// How much there is to do, in one line.

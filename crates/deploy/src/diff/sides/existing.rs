@@ -152,12 +152,16 @@ fn import_side(
     release: Option<Release>,
     today: Date,
 ) -> Result<(ImportedSide, ImportedSecrets), CompareError> {
-    let ImportedSpec { mut compiled, nodes, lines, secrets, .. } =
+    let ImportedSpec { mut compiled, nodes, configs, secrets, .. } =
         import_with_secrets("servers", &stack, secrets, release, today).map_err(CompareError::Import)?;
     compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
     let model = compiled.take_checked_model().ok_or(CompareError::InvalidImport)?;
-    let lost = lines.into_iter().filter(|line| line.outcome.severity().is_some());
-    Ok((ImportedSide { stack, model, nodes, lost_directives: lost.map(|line| line.name).collect() }, secrets))
+    // A server that the spec lacks would not be compared, and would look unchanged.
+    let imported: BTreeSet<&usize> = nodes.values().collect();
+    if !configs.keys().all(|index| imported.contains(index)) {
+        return Err(CompareError::InvalidImport);
+    }
+    Ok((ImportedSide { stack, model, nodes, configs }, secrets))
 }
 
 impl UpgradeRequest<'_> {

@@ -11,7 +11,9 @@ use cachewright_servers::catalog::Target;
 use cachewright_servers::text::shell::quote;
 
 use super::DriftReport;
-use crate::change::{Action, Change, ComparedValue, NodeReport, PasswordArgument, ServerCommand, Subject};
+use crate::change::{
+    Action, Change, ComparedValue, Hazard, NodeReport, PasswordArgument, ServerCommand, Subject,
+};
 
 /// How to fix a difference.
 pub(super) struct DriftFix {
@@ -33,23 +35,24 @@ impl DriftFix {
     pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
         let or_restart =
             |reason| vec![FixStep::Text(format!("{reason}; or {}", restart_instructions(report, nodes)))];
-        let (kind, steps) = match difference.action.as_ref()? {
-            Action::Manual(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
-            Action::Edit(help, syntax) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
-            Action::Restart => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
-            Action::Commands(commands) => match shell_commands(report, nodes, commands) {
+        let check_first = |then: &str, hazard: &Hazard| {
+            ("by-hand", vec![FixStep::Text(format!("check first, then {then}: {}", hazard.warning))])
+        };
+        let (kind, steps) = match (difference.action.as_ref()?, &difference.hazard) {
+            (Action::Manual(text), _) => ("by-hand", vec![FixStep::Text(text.clone())]),
+            (Action::Edit(help, syntax), _) => ("by-hand", vec![FixStep::Text(help::render(help, *syntax))]),
+            (Action::Restart, None) => ("restart", vec![FixStep::Text(restart_instructions(report, nodes))]),
+            (Action::Restart, Some(hazard)) => check_first("restart the server", hazard),
+            (Action::Commands(commands), None) => match shell_commands(report, nodes, commands) {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),
                 Err(reason) => ("by-hand", or_restart(reason)),
             },
-            Action::Risky { risk, user: Some(user), commands, .. } => {
-                let steps = risky_user_change_steps(report, nodes, risk, user, commands);
-                ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{risk}; then {reason}"))))
+            (Action::Commands(commands), Some(Hazard { warning, user: Some(user), .. })) => {
+                let steps = risky_user_change_steps(report, nodes, warning, user, commands);
+                ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{warning}; then {reason}"))))
             }
-            Action::Risky { risk, user: None, commands, .. } => {
-                let then = commands
-                    .first()
-                    .map_or("restart the server".to_owned(), |command| format!("use {}", command.name()));
-                ("by-hand", vec![FixStep::Text(format!("check first, then {then}: {risk}"))])
+            (Action::Commands(commands), Some(hazard)) => {
+                check_first(&format!("use {}", commands.first()?.name()), hazard)
             }
         };
         Some(DriftFix { kind, steps })

@@ -42,7 +42,7 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
 
 /// Whether the next start might undo a suggested command, because it reads the value from a file.
 fn is_lost_at_restart(difference: &Change) -> bool {
-    let Some(Action::Commands(commands) | Action::Risky { commands, .. }) = &difference.action else {
+    let Some(Action::Commands(commands)) = &difference.action else {
         return false;
     };
     commands.iter().any(|command| matches!(command.args.first().map(String::as_str), Some("CONFIG" | "ACL")))
@@ -102,7 +102,9 @@ fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftR
     let mut rows: Vec<DriftRow> = group.differences.iter().map(|change| row(change, fix(change))).collect();
     // One restart fixes them all, so mention it only after the last one.
     for index in 1..rows.len() {
-        let restart = |index: usize| matches!(group.differences[index].action, Some(Action::Restart));
+        let restart = |index: usize| {
+            group.differences[index].needs_restart() && group.differences[index].hazard.is_none()
+        };
         if restart(index - 1) && restart(index) && rows[index - 1].details.len() == 1 {
             rows[index - 1].details.clear();
         }

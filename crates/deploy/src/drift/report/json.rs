@@ -97,7 +97,7 @@ fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChan
 fn value(value: &ComparedValue) -> ValueJson<'_> {
     match value {
         ComparedValue::Text(text) => ValueJson { kind: "text", text: Some(text) },
-        ComparedValue::Secret => ValueJson { kind: "secret", text: None },
+        ComparedValue::Secret | ComparedValue::Reference(_) => ValueJson { kind: "secret", text: None },
         ComparedValue::Absent => ValueJson { kind: "absent", text: None },
         ComparedValue::Unknown => ValueJson { kind: "unknown", text: None },
     }

@@ -10,7 +10,7 @@ use cachewright_model::spec::{Date, SecretRef};
 
 use super::*;
 use crate::change::rules::BASELINE_STALE;
-use crate::change::{Action, PasswordArgument, ServerCommand};
+use crate::change::{Action, Hazard, PasswordArgument, ServerCommand};
 use crate::drift::baseline::AcceptedChange;
 
 const SPEC: &str = r#"format = 1
@@ -64,6 +64,7 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         wanted: text(wanted),
         live: text(live),
         action: None,
+        hazard: None,
         span: None,
         note: None,
         allows_anonymous_access: false,
@@ -104,12 +105,12 @@ impl Fixture {
             "~session:* ~cart:* resetchannels -@all +@read +client|setname +client|id +cluster|slots -keys";
         let user = Change {
             subject: Subject::User("app".to_owned()),
-            action: Some(Action::Risky {
-                kind: None,
-                risk: "clients that use it may lose their login or permissions".to_owned(),
-                user: Some("app".to_owned()),
-                commands: vec![command(&format!("ACL SETUSER app resetkeys -@all {rules}"))],
-            }),
+            action: Some(Action::Commands(vec![command(&format!(
+                "ACL SETUSER app resetkeys -@all {rules}"
+            ))])),
+            hazard: Some(
+                Hazard::new(None, "clients that use it may lose their login or permissions").for_user("app"),
+            ),
             span: span_of("[redis.sessions.users.app]"),
             note: Some("it may also run flushall".to_owned()),
             ..setting("", ChangeClass::Changed, rules, &format!("{rules} +flushall"))

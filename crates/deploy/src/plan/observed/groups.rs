@@ -115,12 +115,13 @@ impl<'a, 'm> Servers<'a, 'm> {
             ..server.node.as_ref().map(Member::declared).unwrap_or_default()
         };
         member.priority = server
-            .setting("replica-priority")
-            .and_then(|text| text.parse().ok())
+            .config()
+            .and_then(|config| config.number("replica-priority"))
             .unwrap_or(member.wanted_priority);
         if let Some(node) = &server.node {
             member.work = server.work(model, node, &status);
-            let keeps_dir = server.setting("dir") == NodeLayout::new(model, node).data_dir.as_deref();
+            let keeps_dir = server.config().and_then(|config| config.text("dir"))
+                == NodeLayout::new(model, node).data_dir;
             member.data.survives_restart =
                 keeps_dir && saves_data(node) && (server.saves_data() || member.work.changes_persistence());
         }

@@ -6,7 +6,7 @@ use cachewright_live::{
     ClusterNodes, Error, ErrorKind, Instance, KnownAddresses, ListedReplica, NodeState, Observed,
     ServerState, SetMember,
 };
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::{AnyNode, Model, ServerConfig};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};
 
@@ -101,8 +101,8 @@ impl<'m> ObservedNode<'m> {
         self.state.observed()?.config_file.as_deref()
     }
 
-    pub(crate) fn setting(&self, name: &str) -> Option<&str> {
-        str::from_utf8(self.server()?.settings.as_ref().ok()?.get(name)?).ok()
+    pub(crate) fn config(&self) -> Option<&ServerConfig> {
+        Some(&self.server()?.config)
     }
 
     /// The address that it replicates from.
@@ -163,9 +163,10 @@ impl<'m> ObservedNode<'m> {
     }
 
     fn saves_data(&self) -> bool {
-        let saves_at_exit = self.setting("save").is_some_and(|save| !save.is_empty())
-            && !self.setting("shutdown-on-sigterm").is_some_and(|flags| flags.contains("nosave"));
-        saves_at_exit || self.setting("appendonly") == Some("yes")
+        let Some(config) = self.config() else { return false };
+        let saves_at_exit =
+            config.saves_snapshots() == Some(true) && !config.has_flag("shutdown-on-sigterm", "nosave");
+        saves_at_exit || config.boolean("appendonly") == Some(true)
     }
 
     fn data(&self) -> Data {
@@ -225,10 +226,10 @@ impl<'m> ObservedNode<'m> {
         }
         if let Some(server) = self.server() {
             // What cannot be read cannot be compared, and must not count as matching the spec.
-            if server.settings.is_err() {
+            if server.settings_error.is_some() {
                 blockers.push(Blocker::Unreadable(Subject::Setting("*".to_owned())));
             }
-            if server.users.is_err() {
+            if server.config.users.incomplete_reason().is_some() {
                 blockers.push(Blocker::Unreadable(Subject::User("*".to_owned())));
             }
         }

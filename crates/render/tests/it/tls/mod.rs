@@ -30,7 +30,7 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
 #[track_caller]
 fn compare_all(fleet: &LocalFleet, deployment: &Deployment, instances: &[RunningServer]) {
     for (node, instance) in deployment.nodes.iter().zip(instances) {
-        let compared = compare::config(instance, deployment, node, fleet.passwords.as_ref());
+        let compared = compare::config(instance, &fleet.model, deployment, node, fleet.passwords.as_ref());
         assert_eq!(
             compared.mismatches,
             [""; 0],

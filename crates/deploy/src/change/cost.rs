@@ -1,0 +1,110 @@
+//! What it takes to change a setting on a server of our own: a command, or a restart. Containers and managed services
+//! replace this with their own cost.
+
+use cachewright_model::{ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, SettingKey};
+use cachewright_servers::catalog::{directive, memcached, sentinel};
+use cachewright_servers::value::Value;
+
+use super::types::{Action, ServerCommand};
+
+/// Settings that `CONFIG SET` accepts, but that `apply` only changes with a restart. A server at another port is another
+/// server to its peers, one with another directory must find its data there, and links use TLS on both ends or on none.
+const ONLY_WITH_RESTART: [&str; 5] = ["dir", "port", "tls-cluster", "tls-port", "tls-replication"];
+
+/// Settings that a running server can disable, but not enable ("cannot be enabled at runtime", Redis 8.10.2).
+const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
+
+pub(super) fn action(difference: &SettingDifference, new: &ServerConfig) -> Action {
+    let SettingDifference { key, old, new: wanted, .. } = difference;
+    let command = match new.kind {
+        // The running version does not have the setting.
+        _ if old.value == ConfigValue::Unsupported => None,
+        NodeKind::Server => config_set(key, wanted, new),
+        NodeKind::Sentinel => sentinel_set(key, wanted, new),
+        NodeKind::Memcached => memcached_command(key, wanted, new).map(|line| ServerCommand::new([&*line])),
+    };
+    command.map_or(Action::Restart, |command| Action::Commands(vec![command]))
+}
+
+fn config_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<ServerCommand> {
+    let version = new.target.versions.last;
+    let directive = directive(new.target, key.name())?;
+    let facts = directive.at(version)?;
+    let is_refused = DISABLE_ONLY.contains(&facts.name) && wanted.value.known() == Some(&Value::Bool(true));
+    if !facts.runtime || facts.protected || is_refused || ONLY_WITH_RESTART.contains(&directive.name) {
+        return None;
+    }
+    with_argument(&["CONFIG", "SET", facts.name], wanted, |value| match value {
+        // CONFIG SET accepts sizes with units.
+        Value::Bytes(_) => Some(value.to_string()),
+        _ => String::from_utf8(value.to_config_get(directive, version)).ok(),
+    })
+}
+
+fn sentinel_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<ServerCommand> {
+    let print = |value: &Value| Some(value.to_string());
+    if let SettingKey::Setting(name) = key {
+        let words = ["SENTINEL", "CONFIG", "SET", name];
+        return if name == "loglevel" { with_argument(&words, wanted, print) } else { None };
+    }
+    let facts = sentinel::directive(new.target, key.name())?.at(new.target.versions.last)?;
+    let scripts = new.get(&SettingKey::sentinel(&new.target, "deny-scripts-reconfig", None));
+    let denies_scripts = scripts.value.known() != Some(&Value::Bool(false));
+    match key.primary() {
+        // Each `SENTINEL SET` adds a renamed command to the others.
+        Some(_) if facts.scripts_must_be_allowed && denies_scripts || facts.args.len() > 1 => None,
+        Some(primary) => with_argument(&["SENTINEL", "SET", primary, facts.sentinel_set?], wanted, print),
+        None if facts.config_set => with_argument(&["SENTINEL", "CONFIG", "SET", facts.name], wanted, print),
+        None => None,
+    }
+}
+
+/// Completes a command with the wanted value. `None` if that is not one argument.
+fn with_argument(
+    words: &[&str],
+    wanted: &ConfigEntry,
+    print: impl Fn(&Value) -> Option<String>,
+) -> Option<ServerCommand> {
+    let mut command = ServerCommand::new(words.iter().copied());
+    match &wanted.value {
+        ConfigValue::Secret { reference: Some(reference), .. } => {
+            return Some(command.password("", reference));
+        }
+        // These are from other people's files. `diff` says that a command would do, and nothing prints or runs it.
+        ConfigValue::Secret { .. } => {}
+        ConfigValue::Known(_) if wanted.is_confidential => {}
+        ConfigValue::Known(value) => command.args.push(print(value)?),
+        // An empty value removes it.
+        ConfigValue::Unset => command.args.push(String::new()),
+        ConfigValue::Repeated(_) | ConfigValue::Unsupported | ConfigValue::Unknown(_) => return None,
+    }
+    Some(command)
+}
+
+fn memcached_command(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<String> {
+    let value = wanted.value.known()?;
+    let is_on = value.as_bool() == Some(true);
+    // No option sets these rows of `stats settings`.
+    match key.name() {
+        "lru_segmented" => return Some(format!("lru mode {}", if is_on { "segmented" } else { "flat" })),
+        "detail_enabled" => return Some(format!("stats detail {}", if is_on { "on" } else { "off" })),
+        _ => {}
+    }
+    let command = memcached::option(key.name())?.at(new.target.versions.last)?.runtime?;
+    Some(match command {
+        "lru tune" => {
+            let names = ["hot_lru_pct", "warm_lru_pct", "hot_max_factor", "warm_max_factor"];
+            let values: Option<Vec<String>> =
+                names.into_iter().map(|name| Some(new.value(name)?.to_string())).collect();
+            format!("{command} {}", values?.join(" "))
+        }
+        "lru temp_ttl" if value.as_bool() == Some(false) => format!("{command} -1"),
+        "lru_crawler enable" if !is_on => "lru_crawler disable".to_owned(),
+        "stats sizes_enable" if !is_on => "stats sizes_disable".to_owned(),
+        "lru_crawler enable" | "stats sizes_enable" => command.to_owned(),
+        // This command only reloads the same files; other files need a restart.
+        "refresh_certs" => return None,
+        "extstore drop_unread" => format!("{command} {}", u8::from(is_on)),
+        command => format!("{command} {value}"),
+    })
+}

@@ -1,0 +1,120 @@
+//! Parses the replies that make up the configuration of a running server.
+
+use std::collections::BTreeMap;
+
+use cachewright_model::ServerConfig;
+use cachewright_model::users::Users;
+use cachewright_servers::catalog::{Target, sentinel};
+
+use super::query::RequestError;
+use super::{Identity, Observed};
+
+/// The reply to `CONFIG GET` or `SENTINEL CONFIG GET`. It has passwords.
+pub(super) type SettingRows = BTreeMap<String, Vec<u8>>;
+
+type TextRows = BTreeMap<String, String>;
+
+/// Fields of INFO, and the settings whose values they show.
+const SETTINGS_IN_INFO: [(&str, &str); 7] = [
+    ("aof_enabled", "appendonly"),
+    ("cluster_enabled", "cluster-enabled"),
+    ("configured_hz", "hz"),
+    ("maxclients", "maxclients"),
+    ("maxmemory", "maxmemory"),
+    ("maxmemory_policy", "maxmemory-policy"),
+    ("repl_backlog_size", "repl-backlog-size"),
+];
+
+/// Every server has these, so one that does not list them hides settings.
+const BASIC_SETTINGS: [&str; 3] = ["maxmemory", "port", "save"];
+
+/// Rows of memcached's `stats` with the same values as rows of `stats settings`.
+const SETTINGS_IN_STATS: [(&str, &str); 3] =
+    [("limit_maxbytes", "maxbytes"), ("max_connections", "maxconns"), ("threads", "num_threads")];
+
+/// `declared` has the catalog with what a spec has learned about newer versions. If the server hides settings, those
+/// that INFO shows are still known.
+pub(super) fn server_config(
+    identity: &Identity,
+    declared: Option<&Target>,
+    observed: &Observed,
+    settings: Result<SettingRows, RequestError>,
+    users: Result<Vec<Vec<u8>>, RequestError>,
+) -> ServerConfig {
+    let mut target = identity.target();
+    if let Some(declared) = declared {
+        target.catalog = declared.catalog_for(identity.engine);
+    }
+    let (mut rows, hidden_reason) = match settings {
+        Ok(rows) if BASIC_SETTINGS.iter().all(|name| rows.contains_key(*name)) => (rows, None),
+        Ok(rows) => (rows, Some("it shows only some settings".to_owned())),
+        Err(error) => (SettingRows::new(), Some(error.to_string())),
+    };
+    if hidden_reason.is_some() {
+        for (field, name) in SETTINGS_IN_INFO {
+            if let Some(value) = value_in_info(observed, field) {
+                rows.entry(name.to_owned()).or_insert(value.into_bytes());
+            }
+        }
+    }
+    let mut config = ServerConfig::from_config_get(target, &rows);
+    if let Some(reason) = hidden_reason {
+        config.hide_rest(reason);
+    }
+    with_users(config, users)
+}
+
+/// A field of INFO, as `CONFIG GET` would print it.
+fn value_in_info(observed: &Observed, field: &str) -> Option<String> {
+    match (field, observed.counters.integer(field)) {
+        ("maxmemory_policy", _) => observed.eviction_policy.clone(),
+        ("aof_enabled" | "cluster_enabled", flag) => Some(if flag? == 1 { "yes" } else { "no" }.to_owned()),
+        (_, number) => Some(number?.to_string()),
+    }
+}
+
+/// `primaries` is the reply to `SENTINEL MASTERS`.
+pub(super) fn sentinel_config(
+    identity: &Identity,
+    primaries: &[TextRows],
+    settings: Result<SettingRows, RequestError>,
+    users: Result<Vec<Vec<u8>>, RequestError>,
+) -> ServerConfig {
+    let (target, no_rows) = (identity.target(), SettingRows::new());
+    let mut config =
+        ServerConfig::from_sentinel_replies(target, settings.as_ref().unwrap_or(&no_rows), primaries);
+    // Sentinel 6.0 does not have the command.
+    let has_command = sentinel::behaviour(target, identity.version).is_some_and(|known| known.config_command);
+    if has_command && let Err(error) = settings {
+        config.hide_rest(error.to_string());
+    }
+    with_users(config, users)
+}
+
+fn with_users(mut config: ServerConfig, acl_list: Result<Vec<Vec<u8>>, RequestError>) -> ServerConfig {
+    config.users = match acl_list {
+        Ok(lines) => Users::from_acl_list(&lines, config.acl_dialect()),
+        Err(error) => Users::unknown(format!("ACL LIST: {error}")),
+    };
+    config
+}
+
+/// `settings` is the reply to `stats settings`, if it was safe to ask.
+pub(super) fn memcached_config(
+    identity: &Identity,
+    observed: &Observed,
+    settings: Option<&TextRows>,
+) -> ServerConfig {
+    if let Some(rows) = settings {
+        return ServerConfig::from_stats_settings(identity.target(), rows);
+    }
+    let row =
+        |(stat, row): (&str, &str)| Some((row.to_owned(), observed.counters.integer(stat)?.to_string()));
+    let rows = SETTINGS_IN_STATS.into_iter().filter_map(row).collect();
+    let mut config = ServerConfig::from_stats_settings(identity.target(), &rows);
+    config.hide_rest(
+        "only conn-limit, memory-limit and threads are compared: before 1.6.40, `stats settings` crashes a memcached \
+         that was started with -N. If none was, pass --without-napi-ids",
+    );
+    config
+}

@@ -1,0 +1,138 @@
+//! The one comparison of two configurations. `diff`, `drift`, `plan`, `upgrade` and the proof of `import` all use it.
+
+use std::collections::BTreeSet;
+
+use cachewright_servers::catalog::{Target, directives, memcached, sentinel};
+use cachewright_servers::value::{Value, option_value_to_stat};
+
+use super::defaults::is_shorthand;
+use super::key::Definition;
+use super::modules::{LOADMODULE, ModuleDifference, compare_modules};
+use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, ValueOrigin};
+use crate::NodeKind;
+use crate::users::{UserDifference, compare_users};
+
+/// How two servers differ.
+#[derive(Debug, Clone)]
+pub struct Differences<'c> {
+    /// In the order of their keys.
+    pub settings: Vec<SettingDifference>,
+    pub modules: Vec<ModuleDifference>,
+    pub users: Vec<UserDifference<'c>>,
+}
+
+/// A setting that is not known to have the same effect on both servers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SettingDifference {
+    /// As the engine of the new server calls it.
+    pub key: SettingKey,
+    pub old: ConfigEntry,
+    pub new: ConfigEntry,
+    /// False if a value is not known, so that the two may be the same after all.
+    pub is_certain: bool,
+}
+
+/// Compares two servers, which may have different engines and versions. For `drift`, the old one is the running one.
+pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<'c> {
+    let mut keys: BTreeSet<SettingKey> = new.entries.keys().cloned().collect();
+    keys.extend(old.entries.keys().map(|key| key.translate(&old.target, &new.target)));
+    // With the same version, only what a file or a server has can differ, and what follows from that.
+    if old.target != new.target || new.kind == NodeKind::Memcached {
+        keys.extend(keys_with_defaults(old, new));
+    }
+    if keys.contains(&SettingKey::Setting("cluster-enabled".to_owned())) {
+        keys.insert(SettingKey::Setting("databases".to_owned()));
+    }
+    // These show as the modules and options that they stand for.
+    keys.retain(|key| match key.definition(&new.target) {
+        Definition::Option(option) => !is_shorthand(option),
+        _ => key.name() != LOADMODULE,
+    });
+    Differences {
+        settings: keys.iter().filter_map(|key| old.difference(new, key)).collect(),
+        modules: compare_modules(old, new),
+        users: compare_users(&old.users, &new.users),
+    }
+}
+
+/// The settings of the catalog, if both servers start with its defaults.
+fn keys_with_defaults(old: &ServerConfig, new: &ServerConfig) -> Vec<SettingKey> {
+    let target = &new.target;
+    if !matches!((&old.rest, &new.rest), (Rest::Defaults, Rest::Defaults)) {
+        return Vec::new();
+    }
+    let setting = |name: &str| SettingKey::Setting(name.to_owned());
+    match new.kind {
+        NodeKind::Server => directives(target).iter().map(|directive| setting(directive.name)).collect(),
+        NodeKind::Memcached => memcached::options().iter().map(|option| setting(option.name)).collect(),
+        // Most directives of redis.conf mean nothing to a sentinel.
+        NodeKind::Sentinel => {
+            let own = sentinel::directives(target).iter();
+            own.filter(|directive| directive.scope == sentinel::SentinelScope::Global)
+                .map(|directive| SettingKey::sentinel(target, directive.name, None))
+                .collect()
+        }
+    }
+}
+
+impl ServerConfig {
+    /// How one setting differs on `new`, whose engine the key is for. `None` if it has the same effect on both.
+    pub fn difference(&self, new: &ServerConfig, key: &SettingKey) -> Option<SettingDifference> {
+        let old_key = key.translate(&new.target, &self.target);
+        let (before, after) = (self.get(&old_key), new.get(key));
+        let is_certain = match (&before.value, &after.value) {
+            (a, b) if a == b => return None,
+            // A setting that only one version has makes no difference unless a file has it.
+            (ConfigValue::Unsupported, _) if !after.origin.is_configured() => return None,
+            (_, ConfigValue::Unsupported) if !before.origin.is_configured() => return None,
+            (ConfigValue::Unknown(_), _) | (_, ConfigValue::Unknown(_)) => false,
+            (
+                ConfigValue::Secret { reference: old_reference, value: old_value },
+                ConfigValue::Secret { reference, value },
+            ) => match (old_value, value) {
+                (Some(a), Some(b)) if a == b => return None,
+                (Some(_), Some(_)) => true,
+                _ if old_reference.is_some() && old_reference == reference => return None,
+                _ => old_reference.is_some() && reference.is_some(),
+            },
+            (ConfigValue::Known(a), ConfigValue::Known(b)) => {
+                // Servers report some values with less detail than they have, and versions read the same text into
+                // different types. What they report is then all that can be compared.
+                let is_report = [&before, &after].iter().any(|entry| entry.origin == ValueOrigin::Reported);
+                if (is_report || self.target.release() != new.target.release())
+                    && let Some(reported) = as_reported(a, &old_key, &self.target)
+                    && as_reported(b, key, &new.target) == Some(reported)
+                {
+                    return None;
+                }
+                true
+            }
+            _ => true,
+        };
+        // Defaults that we do not know, and defaults that only one of two engines has, are no difference.
+        let are_defaults = before.origin == ValueOrigin::Default && after.origin == ValueOrigin::Default;
+        let is_in_both = old_key.is_known(&self.target) == key.is_known(&new.target);
+        if are_defaults && !(is_certain && is_in_both) {
+            return None;
+        }
+        Some(SettingDifference { key: key.clone(), old: before, new: after, is_certain })
+    }
+}
+
+/// What a server reports for a value.
+fn as_reported(value: &Value, key: &SettingKey, target: &Target) -> Option<Vec<u8>> {
+    let version = target.versions.last;
+    match (key.definition(target), value) {
+        (Definition::Directive(directive), _) => Some(value.to_config_get(directive, version)),
+        (Definition::Option(_), Value::Bool(_)) => None,
+        (Definition::Option(option), _) => {
+            // memcached prints negative numbers as unsigned ones.
+            let text = match value.as_number().map(i32::try_from) {
+                Some(Ok(number)) => number.cast_unsigned().to_string(),
+                _ => value.to_string(),
+            };
+            Some(option_value_to_stat(option.at(version)?, Some(&text))?.to_ascii_lowercase().into_bytes())
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,109 @@
+//! What a server uses for a setting that its files do not have.
+
+use cachewright_servers::catalog::memcached::{self, MemcachedOption, OptionValue, StatFormat};
+use cachewright_servers::catalog::{Directive, MissingFeatureBehavior, RepeatBehavior};
+use cachewright_servers::value::{Defaults, Value, option_value, option_value_from_stat};
+
+use super::key::Definition;
+use super::{ConfigEntry, ConfigValue, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
+use crate::NodeKind;
+
+const VARYING: ConfigValue = ConfigValue::Unknown(UnknownValue::VaryingDefault);
+
+/// `REDIS_SENTINEL_PORT` in sentinel.c.
+const SENTINEL_PORT: i128 = 26379;
+
+/// This option changes the defaults of others (`NO_MODERN` in memcached.c).
+const NO_MODERN: &str = "no_modern";
+
+/// If not set, these depend on the size of the storage (`storage_check_config` in storage.c).
+const STORAGE_DEPENDENT: [&str; 2] = ["ext_compact_under", "ext_drop_under"];
+
+/// Gives short-lived items a segment of their own. Without the option there is none, whatever its row says.
+pub(super) const TEMPORARY_TTL: &str = "temporary_ttl";
+
+/// Rows of `stats settings` that no option sets, but that commands change (`process_lru_command` and
+/// `process_stats_detail` in `proto_text.c`).
+pub(super) const LRU_SEGMENTED: &str = "lru_segmented";
+pub(super) const DETAIL_ENABLED: &str = "detail_enabled";
+
+impl ServerConfig {
+    pub(super) fn default_entry(&self, key: &SettingKey, definition: Definition) -> ConfigEntry {
+        let value = match definition {
+            Definition::Directive(directive) => self.directive_default(key, directive),
+            Definition::Sentinel(directive) => {
+                let default = directive.at(self.target.versions.last).and_then(|facts| facts.default);
+                self.typed(key, default.map(|text| Value::Text(text.into())).into_iter().collect())
+            }
+            Definition::Option(option) => match self.set_by_other_option(option) {
+                Some(entry) => return entry,
+                None => self.option_default(option),
+            },
+            Definition::NotInCatalog if self.kind == NodeKind::Memcached => match key.name() {
+                LRU_SEGMENTED if self.has_option(NO_MODERN) || self.has_option("no_lru_maintainer") => {
+                    VARYING
+                }
+                LRU_SEGMENTED => ConfigValue::Known(Value::Bool(true)),
+                // `-D` turns on statistics by key prefix.
+                DETAIL_ENABLED if self.has_option("D") => VARYING,
+                DETAIL_ENABLED => ConfigValue::Known(Value::Bool(false)),
+                _ => ConfigValue::Unset,
+            },
+            Definition::NotInCatalog => ConfigValue::Unset,
+        };
+        ConfigEntry::new(value, ValueOrigin::Default)
+    }
+
+    fn directive_default(&self, key: &SettingKey, directive: &Directive) -> ConfigValue {
+        let Some(facts) = directive.revisions_in(self.target.versions).last() else { return VARYING };
+        let lacks_feature = facts.needs.is_some_and(|feature| !self.target.build.has(feature));
+        if lacks_feature && facts.without_feature == MissingFeatureBehavior::Unknown {
+            return ConfigValue::Unsupported;
+        }
+        if self.kind == NodeKind::Sentinel && directive.name == "port" {
+            return ConfigValue::Known(Value::Integer(SENTINEL_PORT));
+        }
+        match Defaults::for_versions(self.target, self.target.versions).get(directive) {
+            Some(value) if directive.secret => self.typed(key, vec![value.clone()]),
+            Some(value) => ConfigValue::Known(value.clone()),
+            None if directive.secret || facts.repeat == RepeatBehavior::Accumulate => ConfigValue::Unset,
+            None => VARYING,
+        }
+    }
+
+    fn has_option(&self, name: &str) -> bool {
+        self.entries.contains_key(&SettingKey::Setting(name.to_owned()))
+    }
+
+    fn option_default(&self, option: &MemcachedOption) -> ConfigValue {
+        let Some(facts) = option.revisions_in(self.target.versions).last() else { return VARYING };
+        let is_varying = self.has_option(NO_MODERN) && facts.stat.is_some()
+            || self.has_option("ext_path") && STORAGE_DEPENDENT.contains(&option.name);
+        match facts.default {
+            _ if option.name == TEMPORARY_TTL => ConfigValue::Known(Value::Bool(false)),
+            Some(_) if is_varying => VARYING,
+            Some(text) => ConfigValue::Known(option_value(facts, text)),
+            None if facts.value == OptionValue::Switch => ConfigValue::Known(Value::Bool(false)),
+            None => ConfigValue::Unset,
+        }
+    }
+
+    /// The value that another option gives this one: `no_lru_crawler` sets `lru_crawler` to off.
+    fn set_by_other_option(&self, option: &MemcachedOption) -> Option<ConfigEntry> {
+        let version = self.target.versions.last;
+        let facts = option.at(version)?;
+        let row = facts.stat?.name;
+        self.entries.iter().find_map(|(key, entry)| {
+            let stat = memcached::option(key.name())?.at(version)?.stat.filter(|stat| stat.name == row)?;
+            let StatFormat::Fixed(printed) = stat.format else { return None };
+            let value = option_value(facts, &option_value_from_stat(facts, printed));
+            Some(ConfigEntry::new(ConfigValue::Known(value), entry.origin))
+        })
+    }
+}
+
+/// Whether an option only gives another one a value, as `no_lru_crawler` does.
+pub(super) fn is_shorthand(option: &MemcachedOption) -> bool {
+    let row = option.revisions.last().and_then(|facts| facts.stat);
+    row.and_then(|row| memcached::option_by_stat_name(row.name)).is_some_and(|main| main.name != option.name)
+}

@@ -1,0 +1,240 @@
+//! The configuration of one server as typed values, and the one comparison of two of them. A spec, a file, a running
+//! server and a managed service each produce a [`ServerConfig`]. What a difference costs or risks is up to
+//! `cachewright-deploy`.
+
+mod compare;
+mod defaults;
+mod entry;
+mod key;
+mod modules;
+mod reported;
+mod spec;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cachewright_servers::catalog::memcached::StatFormat;
+use cachewright_servers::catalog::{Target, VersionRange};
+use cachewright_servers::value::{Defaults, Value, option_value, runtime_value, sentinel_value};
+
+pub use self::compare::{Differences, SettingDifference, compare};
+pub use self::entry::{ConfigEntry, ConfigValue, UnknownValue, ValueOrigin};
+use self::key::Definition;
+pub use self::key::SettingKey;
+pub use self::modules::{Module, ModuleDifference};
+pub use self::reported::{hidden_directives, is_reported};
+use crate::users::Users;
+use crate::{NodeKind, Secret};
+
+/// The settings, users and modules of a server, a sentinel or a memcached. `Debug` shows no passwords.
+#[derive(Debug, Clone)]
+pub struct ServerConfig {
+    pub kind: NodeKind,
+    pub target: Target,
+    pub users: Users,
+    /// The modules that its image or build loads without a `loadmodule` line, by name. `None` if they are not known.
+    pub bundled_modules: Option<BTreeSet<String>>,
+    entries: BTreeMap<SettingKey, ConfigEntry>,
+    rest: Rest,
+}
+
+/// What holds for the settings without an entry.
+#[derive(Debug, Clone)]
+enum Rest {
+    /// The server starts with their defaults.
+    Defaults,
+    /// A running server did not report them.
+    NotReported,
+    /// A running server refused to report them, for this reason.
+    Hidden(String),
+    /// A managed service chooses them, and does not document them.
+    ChosenByService,
+}
+
+impl ServerConfig {
+    /// A server that starts without any configuration.
+    pub fn new(kind: NodeKind, target: Target) -> Self {
+        ServerConfig {
+            kind,
+            target,
+            users: Users::default(),
+            bundled_modules: Some(BTreeSet::new()),
+            entries: BTreeMap::new(),
+            rest: Rest::Defaults,
+        }
+    }
+
+    /// The same configuration on the last version of its range, whose defaults are all known.
+    #[must_use]
+    pub fn on_last_version(mut self) -> Self {
+        self.target.versions = VersionRange::exactly(self.target.versions.last);
+        self
+    }
+
+    /// Sets a setting from one canonical value for each of its lines. The arguments of Sentinel directives and of
+    /// memcached options can be given as [`Value::Args`].
+    pub fn set(&mut self, key: SettingKey, lines: Vec<Value>, origin: ValueOrigin) {
+        let value = self.typed(&key, lines);
+        self.insert(key, ConfigEntry::new(value, origin));
+    }
+
+    pub fn insert(&mut self, key: SettingKey, entry: ConfigEntry) {
+        self.entries.insert(key, entry);
+    }
+
+    pub fn remove(&mut self, key: &SettingKey) {
+        self.entries.remove(key);
+    }
+
+    /// Keeps the value of a setting out of reports.
+    pub fn mark_confidential(&mut self, key: &SettingKey) {
+        if let Some(entry) = self.entries.get_mut(key) {
+            entry.is_confidential = true;
+        }
+    }
+
+    /// The settings that are written, derived or reported, in the order of their keys.
+    pub fn entries(&self) -> impl Iterator<Item = (&SettingKey, &ConfigEntry)> {
+        self.entries.iter()
+    }
+
+    /// The setting as it is written, derived or reported. [`ServerConfig::get`] also has the others.
+    pub fn entry(&self, key: &SettingKey) -> Option<&ConfigEntry> {
+        self.entries.get(key)
+    }
+
+    /// The value that is in effect once the server has started.
+    pub fn get(&self, key: &SettingKey) -> ConfigEntry {
+        let (entry, definition) = (self.entries.get(key), key.definition(&self.target));
+        // Distributions backport settings, so a server knows better than the catalog.
+        if let Some(entry) = entry.filter(|entry| entry.origin == ValueOrigin::Reported) {
+            return entry.clone();
+        }
+        if !definition.may_exist_in(&self.target) {
+            return ConfigEntry::new(ConfigValue::Unsupported, ValueOrigin::Default);
+        }
+        let unknown = |reason, origin| ConfigEntry::new(ConfigValue::Unknown(reason), origin);
+        let entry = match (entry, &self.rest) {
+            (Some(entry), _) => entry.clone(),
+            (None, Rest::Defaults) => self.default_entry(key, definition),
+            (None, Rest::ChosenByService) => unknown(UnknownValue::VaryingDefault, ValueOrigin::Default),
+            (None, _) if !is_reported(self.kind, &self.target, key) => {
+                unknown(UnknownValue::NeverReported, ValueOrigin::Reported)
+            }
+            (None, Rest::NotReported) => unknown(UnknownValue::Missing, ValueOrigin::Reported),
+            (None, Rest::Hidden(_)) => unknown(UnknownValue::Hidden, ValueOrigin::Reported),
+        };
+        self.after_start(key, entry)
+    }
+
+    /// Like [`ServerConfig::get`], for a directive under any of its names, or an option of memcached.
+    pub fn setting(&self, name: &str) -> ConfigEntry {
+        self.get(&SettingKey::setting(&self.target, name))
+    }
+
+    /// `None` if the setting is unknown, unset, a password or several lines.
+    pub fn value(&self, name: &str) -> Option<Value> {
+        if let ConfigValue::Known(value) = self.setting(name).value { Some(value) } else { None }
+    }
+
+    pub fn boolean(&self, name: &str) -> Option<bool> {
+        self.value(name)?.as_bool()
+    }
+
+    /// An integer, or a size in bytes. `None` also if it does not fit into `T`.
+    pub fn number<T: TryFrom<i128>>(&self, name: &str) -> Option<T> {
+        T::try_from(self.value(name)?.as_number()?).ok()
+    }
+
+    /// A string, such as a path. `None` also if it is empty.
+    pub fn text(&self, name: &str) -> Option<String> {
+        match self.value(name)? {
+            Value::Text(text) if !text.is_empty() => String::from_utf8(text).ok(),
+            _ => None,
+        }
+    }
+
+    /// Whether a directive that takes several flags has this one.
+    pub fn has_flag(&self, name: &str, flag: &str) -> bool {
+        matches!(self.value(name), Some(Value::Flags(flags)) if flags.contains(&flag))
+    }
+
+    /// Whether it has save points. `None` if that is not known.
+    pub fn saves_snapshots(&self) -> Option<bool> {
+        if let Value::Save(points) = self.value("save")? { Some(!points.is_empty()) } else { None }
+    }
+
+    /// Whether it writes its data to files. `None` if that is not known.
+    pub fn persists(&self) -> Option<bool> {
+        match (self.kind, self.boolean("appendonly"), self.saves_snapshots()) {
+            (NodeKind::Sentinel | NodeKind::Memcached, ..) | (_, Some(false), Some(false)) => Some(false),
+            (_, Some(true), _) | (_, _, Some(true)) => Some(true),
+            _ => None,
+        }
+    }
+
+    /// Why a running server did not report all of its settings, if it did not.
+    pub fn hidden_reason(&self) -> Option<&str> {
+        if let Rest::Hidden(reason) = &self.rest { Some(reason) } else { None }
+    }
+
+    /// Gives the values of a setting's lines the one form that they have from every source.
+    fn typed(&self, key: &SettingKey, mut lines: Vec<Value>) -> ConfigValue {
+        let version = self.target.versions.last;
+        if key.is_secret() {
+            let password = lines.pop().map(|value| value.to_args().concat()).unwrap_or_default();
+            if password.is_empty() {
+                return ConfigValue::Unset;
+            }
+            return ConfigValue::Secret { reference: None, value: Some(Secret(password)) };
+        }
+        match key.definition(&self.target) {
+            Definition::Directive(directive) => {
+                // The classes of clients that no line names keep their limits.
+                if let Some(Value::OutputLimits(limits)) = lines.last_mut()
+                    && let Some(Value::OutputLimits(defaults)) =
+                        Defaults::for_versions(self.target, VersionRange::exactly(version)).get(directive)
+                {
+                    **limits = limits.or(**defaults);
+                }
+            }
+            Definition::Sentinel(directive) => {
+                if let Some(facts) = directive.revisions_in(self.target.versions).last() {
+                    lines = lines.iter().map(|line| sentinel_value(facts, line.to_args())).collect();
+                }
+            }
+            Definition::Option(option) => {
+                if let Some(facts) = option.revisions_in(self.target.versions).last() {
+                    let mut texts: Vec<String> = lines.iter().map(Value::to_string).collect();
+                    // `-l a -l b` is the same as `-l a,b`.
+                    if !texts.is_empty() && facts.stat.is_some_and(|stat| stat.format == StatFormat::Joined) {
+                        texts = vec![texts.join(",")];
+                    }
+                    lines = texts.iter().map(|text| option_value(facts, text)).collect();
+                }
+            }
+            Definition::NotInCatalog => {}
+        }
+        ConfigValue::from_lines(lines)
+    }
+
+    /// Applies the adjustments that a server makes to its settings when it starts.
+    fn after_start(&self, key: &SettingKey, entry: ConfigEntry) -> ConfigEntry {
+        let is_on = |name: &str| {
+            let entry = self.entries.get(&SettingKey::Setting(name.to_owned()));
+            entry.is_some_and(|entry| entry.value.known() == Some(&Value::Bool(true)))
+        };
+        let value = match (key.name(), &entry.value) {
+            // It then uses a path that is compiled in (`createPidFile`, server.c).
+            ("pidfile", ConfigValue::Known(Value::Text(path))) if path.is_empty() && is_on("daemonize") => {
+                ConfigValue::Unknown(UnknownValue::VaryingDefault)
+            }
+            (name, ConfigValue::Known(value)) if is_on("cluster-enabled") => {
+                ConfigValue::Known(runtime_value(name, value, true, &self.target))
+            }
+            _ => return entry,
+        };
+        ConfigEntry { value, ..entry }
+    }
+}

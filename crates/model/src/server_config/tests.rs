@@ -1,0 +1,112 @@
+use std::collections::BTreeMap;
+
+use cachewright_servers::catalog::{
+    Build, ConfigGetVisibility, Engine, Modules, Target, VersionRange, directives, supported_minors,
+};
+use cachewright_servers::value::Value;
+
+use super::*;
+
+const BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
+
+fn target(engine: Engine, version: &str) -> Target {
+    Target::new(engine, VersionRange::exactly(version.parse().unwrap()), BUILD)
+}
+
+fn written(target: Target, lines: &[(&str, &str)]) -> ServerConfig {
+    let is_memcached = target.engine == Engine::Memcached;
+    let mut config =
+        ServerConfig::new(if is_memcached { NodeKind::Memcached } else { NodeKind::Server }, target);
+    for (name, text) in lines {
+        if is_memcached || *name == "loadmodule" {
+            let words = Value::Args(text.split_whitespace().map(Vec::from).collect());
+            config.set(SettingKey::setting(&target, name), vec![words], ValueOrigin::Written(None));
+        } else {
+            config.set_printed(name, text.as_bytes(), ValueOrigin::Written(None));
+        }
+    }
+    config
+}
+
+fn certain_differences(old: &ServerConfig, new: &ServerConfig) -> Vec<String> {
+    let settings = compare(old, new).settings.into_iter().filter(|difference| difference.is_certain);
+    settings.map(|difference| difference.key.to_string()).collect()
+}
+
+/// In every minor version, every default in the catalog is a valid value, and only that of `dir` is not known.
+#[test]
+fn every_reported_default_is_known() {
+    for engine in [Engine::Redis, Engine::Valkey] {
+        for minor in supported_minors(engine) {
+            let version = minor.range.last;
+            let build = Build { modules: Modules::ANY, ..BUILD };
+            let config = written(Target::new(engine, VersionRange::exactly(version), build), &[]);
+            for directive in directives(engine) {
+                let Some(facts) = directive.at(version) else { continue };
+                if !matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias) {
+                    continue;
+                }
+                let printed = match config.setting(directive.name).value {
+                    ConfigValue::Known(value) => Some(value.to_config_get(directive, version)),
+                    ConfigValue::Unset => Some(Vec::new()),
+                    _ => None,
+                };
+                let name = format!("{engine} {version} {}", facts.name);
+                assert_eq!(printed.as_deref(), facts.default.map(str::as_bytes), "{name}");
+                assert_eq!(printed.is_none(), directive.name == "dir", "{name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_setting_is_the_same_under_the_name_of_another_engine() {
+    let redis = written(target(Engine::Redis, "7.2.4"), &[("masteruser", "a"), ("slave-priority", "5")]);
+    let valkey = written(target(Engine::Valkey, "8.0.1"), &[("primaryuser", "a"), ("replica-priority", "6")]);
+    for (old, new) in [(&redis, &valkey), (&valkey, &redis)] {
+        let settings = compare(old, new).settings;
+        let edited = settings.iter().filter(|difference| difference.new.origin.is_configured());
+        assert_eq!(edited.map(|difference| difference.key.name()).collect::<Vec<_>>(), ["replica-priority"]);
+    }
+}
+
+#[test]
+fn what_a_server_leaves_out_of_its_reply_is_no_difference() {
+    let target = target(Engine::Redis, "7.2.4");
+    let declared = written(target, &[("notify-keyspace-events", "AKEn")]);
+    let rows = BTreeMap::from([("notify-keyspace-events".to_owned(), b"AKE".to_vec())]);
+    assert_eq!(certain_differences(&ServerConfig::from_config_get(target, &rows), &declared), [""; 0]);
+    // Two files do differ.
+    let other = written(target, &[("notify-keyspace-events", "AKE")]);
+    assert_eq!(certain_differences(&other, &declared), ["notify-keyspace-events"]);
+}
+
+#[test]
+fn a_negated_option_of_memcached_is_the_option_turned_off() {
+    let target = target(Engine::Memcached, "1.6.38");
+    let negated = written(target, &[("no_slab_automove", "")]);
+    assert_eq!(certain_differences(&negated, &written(target, &[("slab_automove", "0")])), [""; 0]);
+    assert_eq!(certain_differences(&negated, &written(target, &[])), ["slab_automove"]);
+}
+
+#[test]
+fn a_module_is_identified_by_its_file() {
+    let target = target(Engine::Redis, "7.2.4");
+    let with = |line| written(target, &[("loadmodule", line)]);
+    let modules = |old: &ServerConfig, new: &ServerConfig| -> Vec<(String, bool, bool)> {
+        let differences = compare(old, new).modules.into_iter();
+        differences.map(|module| (module.name, module.old.is_some(), module.new.is_some())).collect()
+    };
+    assert_eq!(modules(&with("/a/graph.so"), &written(target, &[])), [("graph".to_owned(), true, false)]);
+    assert_eq!(modules(&with("/a/graph.so"), &with("/b/graph.so X 1")), [("graph".to_owned(), true, true)]);
+    assert_eq!(modules(&with("/a/graph.so"), &with("/a/graph.so")), []);
+}
+
+#[test]
+fn debug_output_has_no_passwords() {
+    let names = ["requirepass", "ldap.password", "logfile"];
+    let rows = names.into_iter().map(|name| (name.to_owned(), b"hunter2".to_vec())).collect();
+    let config = ServerConfig::from_config_get(target(Engine::Redis, "7.2.4"), &rows);
+    assert_eq!(config.setting("requirepass").value.password(), Some(b"hunter2".as_slice()));
+    assert!(!format!("{config:?}").contains("hunter2"));
+}
