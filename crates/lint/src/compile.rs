@@ -1,5 +1,6 @@
 //! Compiles a spec: load, decode, lower, check, apply lint levels. Nothing here parses arguments or prints.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, builtin, merge_duplicates};
