@@ -16,7 +16,7 @@ fn run_cli(dir: &Path, args: &[&str]) -> Output {
     command.output().unwrap()
 }
 
-/// Imports what this server reports. The spec must pass `check` and have no drift.
+/// Imports what this server reports. The spec must pass `check`, render, and have no drift.
 #[track_caller]
 fn import(scheme: &str, first: &RunningServer) -> String {
     let dir = tempfile::tempdir().unwrap();
@@ -28,9 +28,15 @@ fn import(scheme: &str, first: &RunningServer) -> String {
     };
     let (succeeded, printed) = run(&["import", "--url", &address, "--follow", "-o", "shop.toml"]);
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
-    assert!(succeeded, "{printed}\n{spec}");
-    for command in ["check", "drift"] {
-        let (clean, printed) = run(&[command, "shop.toml"]);
+    // The only thing that these servers hide is a sentinel's `bind`.
+    let mut serious =
+        printed.lines().filter(|line| line.starts_with("unknown:") || line.starts_with("error:"));
+    assert!(serious.all(|line| line.contains("do not show `bind`")), "{printed}\n{spec}");
+    assert_eq!(succeeded, !spec.contains("[sentinels."), "{printed}\n{spec}");
+    for command in
+        ["check shop.toml", "render shop.toml -o out", "diff shop.toml shop.toml", "drift shop.toml"]
+    {
+        let (clean, printed) = run(&command.split(' ').collect::<Vec<_>>());
         assert!(clean, "{command}: {printed}\n{spec}");
     }
     spec
@@ -56,6 +62,7 @@ fn a_replicated_set_with_sentinels_is_imported() {
     let sentinels = sentinels(server, &replicated_servers, "shop", 3, 2);
     let spec = import("sentinel", &sentinels[0]);
     assert!(spec.contains("maxmemory = \"64mb\""), "{spec}");
+    assert!(!spec.contains("-::*"), "{spec}");
     let from_the_primary = import("redis", &replicated_servers.primary);
     assert!(from_the_primary.contains("quorum = 2"), "{from_the_primary}");
 }
@@ -115,7 +122,7 @@ fn a_login_that_cannot_be_imported_is_reported() {
         (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "`ACL LIST`"),
         (server.launch().line("user default on nopass ~* &* +@all -config"), 3, "`CONFIG GET`"),
         (server.launch_sentinel().line("sentinel monitor m 127.0.0.1 1 1"), 3, "`auth-pass`"),
-        (server.launch_sentinel().line("user ops on >word +@all"), 1, "a login is lost: `user ops`"),
+        (server.launch_sentinel().line("user ops on >word +@all"), 3, "a login is lost: `user ops`"),
     ] {
         let running = launch.start();
         let output = run_cli(Path::new("."), &["import", "--url", &format!("127.0.0.1:{}", running.port())]);

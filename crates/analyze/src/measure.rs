@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_live::{
-    ConnectOptions, ConnectionDetails, Error, FleetAccess, KnownAddresses, LoginSource, NodeState,
-    PasswordSource, Reading, SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently,
-    start_hot_key_tracking,
+    ConnectOptions, ConnectionDetails, Error, FleetAccess, LoginSource, NodeState, PasswordSource, Reading,
+    SampledKey, ServerState, Timeouts, detect_and_observe, run_concurrently, start_hot_key_tracking,
 };
+use cachewright_model::peers::KnownAddresses;
 use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Keyspace, Model};
 use cachewright_scan::existing::check_stack;

@@ -2,9 +2,10 @@
 
 use cachewright_diagnostic::{Diagnostic, Location, Rule, Syntax};
 use cachewright_live::{
-    ConnectionDetails, Error, KeySample, KnownAddresses, ListedReplica, Monitored, NodeState, Observed,
-    Reading, RequestError, SampledKey, ServerState,
+    ConnectionDetails, Error, KeySample, ListedReplica, Monitored, NodeState, Observed, Reading,
+    RequestError, SampledKey, ServerState,
 };
+use cachewright_model::peers::KnownAddresses;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig};
 use time::OffsetDateTime;
 

@@ -87,9 +87,8 @@ pub use self::login::{LoginSource, PasswordSource};
 pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
-    ClusterNode, ClusterNodes, ClusterView, Counters, Instance, KnownAddresses, Link, ListedReplica,
-    Monitored, MonitoredPeers, Observed, ObservedSet, PrimaryClaim, Replication, Role, SetMember, Upstream,
-    same_host,
+    ClusterNode, ClusterNodes, ClusterView, Counters, Instance, Link, ListedReplica, Monitored,
+    MonitoredPeers, Observed, ObservedSet, PrimaryClaim, Replication, Role, SetMember, Upstream,
 };
 pub use self::query::{ConnectOptions, Credentials, RequestError};
 pub use self::reading::{Reading, read};

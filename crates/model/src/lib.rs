@@ -48,7 +48,8 @@
 //! - [`users`]: ACL users and their permissions.
 //! - [`failover`]: which nodes replicate from which, and which can take over.
 //! - [`sizing`]: the memory that keyspaces and servers need.
-//! - [`peers`] and [`runtime`]: for servers without a spec, how they refer to each other, and their container or unit.
+//! - [`peers`] and [`runtime`]: which server an address means, which servers form a set, and the container or unit of a
+//!   server without a spec.
 //!
 //! # From a setting in the spec to the model
 //!

@@ -35,6 +35,10 @@ pub struct Runtime {
     pub shards: Option<u32>,
     pub network: Option<Spanned<NetworkMode>>,
     pub ports: Vec<PublishedPort>,
+    /// (Name, address) of each entry that it adds to `/etc/hosts`. The address can be `host-gateway`.
+    pub extra_hosts: Vec<(String, String)>,
+    /// The Kubernetes namespace.
+    pub namespace: Option<String>,
     /// In bytes.
     pub memory_limit: Option<Spanned<u64>>,
     /// The hard limit on file descriptors.

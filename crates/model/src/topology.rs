@@ -175,7 +175,8 @@ impl Host {
 }
 
 pub fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    crate::peers::same_host(host, "localhost")
+        || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// The name of a node and of its output directory: the host's name, or `HOST-PORT` in clusters and if a deployment
@@ -349,6 +350,14 @@ impl Deployment {
 
     pub fn platform(&self) -> Platform {
         self.spec.platform.map_or_else(Platform::default, |platform| platform.value)
+    }
+
+    /// The port of the machine that leads to its container. Other platforms ignore `container.publish`.
+    pub fn published_port(&self) -> Option<Spanned<u16>> {
+        if !self.platform().is_one_machine() {
+            return None;
+        }
+        Some(self.spec.container.as_ref()?.publish?.map(|port| port.0))
     }
 
     /// The user that the scripts in its containers log in as, and the password. `None` if no user fits.

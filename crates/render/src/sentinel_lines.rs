@@ -33,6 +33,10 @@ impl SentinelLines {
         if let Some(secret) = setting.secret() {
             return self.push_secret(resolver, &prefix, secret);
         }
+        // Empty is the default of the directives without a primary, and Sentinel could not rewrite it.
+        if name.is_none() && setting.lines() == [[""]] {
+            return Ok(());
+        }
         for args in setting.lines() {
             let words: Vec<&str> = prefix.iter().copied().chain(args.iter().map(String::as_str)).collect();
             self.push_args(&words)?;

@@ -10,7 +10,7 @@ use cachewright_model::placement::repin;
 use cachewright_model::spec::Date;
 use cachewright_servers::catalog::Release;
 
-use super::discover::{Discovery, discover};
+use super::discover::{Discovery, discover, remove_alternatives};
 use super::existing::check_stack;
 use crate::files::{self, AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
 use crate::{ExistingServer, Loader, Stack, UnsupportedFormat};
@@ -110,13 +110,13 @@ impl Input {
     }
 }
 
-/// Reads the servers in files and directories as one stack. Fails if there are paths, but no servers.
+/// Reads the servers in files and directories as one fleet, so of alternative Compose files only one. Fails if there are
+/// paths, but no servers.
 pub fn read_stack(paths: &[PathBuf], policy: AccessPolicy<'_>) -> Result<Stack, InputError> {
-    read_stack_with(&ConfinedReader::for_inputs(paths, policy), paths)
-}
-
-fn read_stack_with(reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {
-    merge_stacks(discover(reader, paths, &Excludes::default()), reader, paths)
+    let reader = ConfinedReader::for_inputs(paths, policy);
+    let mut found = discover(&reader, paths, &Excludes::default());
+    let alternatives = remove_alternatives(&mut found.stacks);
+    Ok(Stack { alternatives, ..merge_stacks(found, &reader, paths)? })
 }
 
 fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {
@@ -129,8 +129,11 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
     // Spans must refer to one set of sources, so the groups are read again.
     let files = reader.server_config_reader();
     let (mut loader, mut servers, mut seen) = (Loader::new(&files), Vec::new(), BTreeSet::new());
-    for (group, _) in found.stacks {
+    for (project, (group, _)) in found.stacks.into_iter().enumerate() {
         let mut more = group.read_into(&mut loader);
+        for server in &mut more {
+            server.project = project;
+        }
         // Compose projects can share a base file, and with it a server.
         more.retain(|server| !seen.contains(&server.declaration));
         seen.extend(more.iter().map(|server| server.declaration.clone()));

@@ -19,6 +19,8 @@ pub struct Stack {
     pub caches: Vec<ManagedCache>,
     /// What the readers found wrong, such as invalid YAML.
     pub diagnostics: Diagnostics,
+    /// Compose files that were left out, because they are used instead of one that was read.
+    pub alternatives: Vec<PathBuf>,
 }
 
 impl Stack {
@@ -155,7 +157,13 @@ impl<'a> Loader<'a> {
 
     pub(crate) fn finish(mut self, mut servers: Vec<ExistingServer>) -> Stack {
         release_public_text(&mut servers, &mut self.sources, self.has_confidential_input);
-        Stack { sources: self.sources, servers, caches: self.caches, diagnostics: self.diagnostics }
+        Stack {
+            sources: self.sources,
+            servers,
+            caches: self.caches,
+            diagnostics: self.diagnostics,
+            alternatives: Vec::new(),
+        }
     }
 }
 

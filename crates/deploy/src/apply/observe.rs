@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_live::{
-    Address, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, KnownAddresses, NodeState,
-    Observed, Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
+    Address, ClusterNodes, ConnectOptions, Credentials, ErrorKind, FleetAccess, NodeState, Observed,
+    Timeouts, Upstream, connect_options, declared_address, observe_node, run_concurrently,
 };
+use cachewright_model::peers::KnownAddresses;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_render::NodeLayout;

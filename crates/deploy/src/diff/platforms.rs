@@ -86,6 +86,11 @@ pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes
     if image(old) != image(new) && changes.iter().all(|change| change.subject != Subject::Version) {
         changes.push(changed("image", image(old), image(new)));
     }
+    let [before, after] = [old, new].map(|node| node.deployment.published_port().map(|port| port.value));
+    if before != after {
+        let text = |port: Option<u16>| port.map_or_else(|| "none".to_owned(), |port| port.to_string());
+        changes.push(changed("published ports", text(before), text(after)));
+    }
     for change in changes.iter_mut() {
         if matches!(change.action, Some(Action::Commands(_)) | None) {
             change.action = Some(Action::Restart);

@@ -10,6 +10,7 @@ use crate::access::{
     Authentication, Reachability, authentication, default_user, has_invalid_auth_settings, is_harmless,
     node_reachability, protected_mode_applies, requires_client_certificate,
 };
+use crate::memcached::MemcachedServer;
 use crate::rule;
 use crate::runtime::{HostedServer, Program};
 
@@ -20,8 +21,29 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
     }
     for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        diagnostics.extend(check_deployment(model, deployment));
+        let open = check_deployment(model, deployment);
+        if !deployment.platform().has_containers() {
+            diagnostics.extend(open);
+        } else if open.is_some() {
+            diagnostics.extend(check_published(deployment, auth_help(deployment)));
+        }
     }
+    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
+    {
+        diagnostics.extend(check_published(server.deployment, "set `auth-file`"));
+    }
+}
+
+/// Like any container, one of a spec is only open if its port is published.
+fn check_published(deployment: &Deployment, login_help: &str) -> Option<Diagnostic> {
+    let (port, advice) = (deployment.published_port()?, deployment.platform().advice());
+    let title = format!("anyone who can reach `{}` can use it without a password", deployment.name.value);
+    let mut diagnostic = Diagnostic::new(RULE, port.span, title)
+        .label(advice.published.as_deref()?)
+        .help("if no client connects from outside, remove `publish`")
+        .help(format!("or {login_help}"));
+    diagnostic.notes.extend(advice.firewall.clone());
+    Some(diagnostic.owned_by(&deployment.name))
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
@@ -203,6 +225,19 @@ mod tests {
         assert_eq!(check_on_address("7.2", "127.0.0.1", &everywhere), OPEN);
         let loopback = format!("{OFF}config.bind = {{ override = \"127.0.0.1 -::1\" }}\n");
         assert_eq!(check_on_address("7.2", "10.0.0.1", &loopback), NONE);
+    }
+
+    #[test]
+    fn a_container_is_only_open_if_its_port_is_published() {
+        let on_compose = |rest: &str| {
+            rule_names(&format!(
+                "format = 1\nname = \"x\"\nplatform = \"compose\"\n\
+                 [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n{rest}"
+            ))
+        };
+        assert_eq!(on_compose(""), NONE);
+        assert_eq!(on_compose("container.publish = 6379\n"), ["clients-locked-out"]);
+        assert_eq!(on_compose(&format!("container.publish = 6379\n{OFF}")), OPEN);
     }
 
     #[test]

@@ -1,7 +1,5 @@
 //! Detects sentinels of one primary whose `monitor` lines differ.
 
-use std::net::IpAddr;
-
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
 use cachewright_model::Model;
 use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
@@ -25,7 +23,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for peer in model.peers.iter() {
         diagnostics.extend(
-            peer.monitored
+            peer.endpoint
+                .monitored
                 .iter()
                 .filter_map(|(name, address)| check_address(&model.peers, peer, name, address)),
         );
@@ -43,19 +42,19 @@ fn compare(link: &Link<'_>) -> Option<Diagnostic> {
     };
     let title =
         format!("`{}` and `{}` have different {subject}", link.client.name.value, link.server.name.value);
-    let related = link.server.monitored.get(&other.master_name)?.span;
+    let related = link.server.endpoint.monitored.get(&other.master_name)?.span;
     Some(Diagnostic::new(RULE, link.span, title).related(related, "the other sentinel").help(HELP).note(note))
 }
 
 /// Reports the one sentinel of a numbered series that monitors another server than all the rest.
 fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Address>) -> Option<Diagnostic> {
     let siblings = peers.iter().filter(|other| other.name != peer.name && other.is_sibling_of(peer));
-    let others: Vec<_> = siblings.filter_map(|other| other.monitored.get(name)).collect();
+    let others: Vec<_> = siblings.filter_map(|other| other.endpoint.monitored.get(name)).collect();
     let [usual, _, ..] = others.as_slice() else { return None };
     if usual.value == address.value || others.iter().any(|other| other.value != usual.value) {
         return None;
     }
-    let is_ip = |address: &Address| !address.is_loopback() && address.host.parse::<IpAddr>().is_ok();
+    let is_ip = |address: &Address| !address.is_loopback() && address.ip().is_some();
     let is_another_server = match (peers.resolve(peer, address), peers.resolve(peer, usual)) {
         // `wrong-primary` reports a replica, and a wrong port.
         (Some((index, server)), Some((usual, _))) => index != usual && server.replicaof().is_none(),

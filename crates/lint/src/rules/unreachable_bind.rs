@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{Deployment, HostId, Model, Node, Origin, SettingValue};
+use cachewright_model::peers::{Link, LinkKind, Network, Peer};
+use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, Origin, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::value::Value;
 
@@ -22,11 +22,13 @@ fn check_runtime(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.peers.clusters().flat_map(|nodes| check_existing_cluster(&nodes)));
     diagnostics
         .extend(model.peers.links().filter_map(|link| check_link(&link).or_else(|| check_announced(&link))));
 }
 
 fn check_hosts(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(model.clusters().filter_map(|cluster| check_cluster(model, cluster)));
     let mut reported = BTreeSet::new();
     for servers in model.servers_and_sentinels() {
         let explicit = |node: &&Node| {
@@ -156,6 +158,41 @@ fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
     let diagnostic = Diagnostic::new(RULE, span, title)
         .help("announce an address that both sentinels and clients can reach");
     Some(Diagnostic { level: Level::Warning, ..diagnostic })
+}
+
+/// Cluster nodes connect to each other at the addresses that they announce.
+fn check_cluster(model: &Model, cluster: &Deployment) -> Option<Diagnostic> {
+    let is_remote = |node: &&Node| {
+        let machine = model.machine_address(node.host);
+        !model.host(node.host).is_loopback()
+            && cluster.nodes.iter().any(|other| model.machine_address(other.host) != machine)
+    };
+    let mut remote = cluster.nodes.iter().filter(is_remote);
+    let diagnostic = remote.find_map(|node| announces_loopback(cluster.config_for(node), &node.id.0))?;
+    Some(diagnostic.owned_by(&cluster.name))
+}
+
+fn check_existing_cluster(nodes: &[&Peer]) -> Vec<Diagnostic> {
+    let has_remote_peer = |node: &Peer| {
+        let has_remote_copy = node.copies > 1 && node.network() != Network::DockerHost;
+        has_remote_copy || nodes.iter().any(|other| other.endpoint.is_remote_from(&node.endpoint))
+    };
+    let remote = nodes.iter().filter(|node| has_remote_peer(node));
+    remote.filter_map(|node| announces_loopback(node.config(), &node.name.value)).collect()
+}
+
+fn announces_loopback(config: EffectiveConfig<'_>, name: &str) -> Option<Diagnostic> {
+    let (address, span) = (config.text("cluster-announce-ip")?, config.span("cluster-announce-ip")?);
+    if !is_loopback(address.as_bytes()) {
+        return None;
+    }
+    let title =
+        format!("the other nodes of its cluster cannot reach `{name}`: it announces a loopback address");
+    Some(
+        Diagnostic::new(RULE, span, title)
+            .help("announce an address that both the other nodes and the clients can reach")
+            .note("for each node, loopback is its own container or host, so the cluster never forms"),
+    )
 }
 
 fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {

@@ -11,7 +11,7 @@ rule!("wrong-primary", group: Topology, level: Error, enabled: ByDefault, needs:
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let peers = &model.peers;
     for client in peers.iter().filter(|peer| !peer.is_managed()) {
-        for address in client.replicaof().iter().chain(client.monitored.values()) {
+        for address in client.endpoint.primaries() {
             diagnostics.extend(match peers.resolve(client, address) {
                 _ if address.is_loopback() && client.has_own_network() => {
                     check_loopback(peers, client, address)
@@ -43,7 +43,7 @@ fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
     if std::ptr::eq(client, server) {
         // A Service may also select a primary that is not among the inputs, and a file may get its port from a flag.
         let is_certain =
-            matches!(client.network(), Network::Container(_)) && client.addresses.contains(&address.host);
+            matches!(client.network(), Network::Container(_)) && client.endpoint.has_address(&address.host);
         if !is_certain {
             return None;
         }
@@ -91,7 +91,7 @@ fn check_port(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Optio
     let on_host: Vec<_> =
         peers.on_host(client, address).filter(|(_, other)| !std::ptr::eq(*other, client)).collect();
     let [(_, server)] = on_host.as_slice() else { return None };
-    let is_container_address = server.addresses.contains(&address.host);
+    let is_container_address = server.endpoint.has_address(&address.host);
     if server.runtime.is_some() && !is_container_address {
         // A published port may forward to it.
         return None;

@@ -3,7 +3,6 @@
 //! This is the only code that knows the formats of `INFO`, `CLUSTER NODES`, `SENTINEL MASTERS` and `stats`. Settings and
 //! users are not here: they are configuration.
 
-mod addresses;
 mod cluster;
 mod counters;
 mod replication;
@@ -15,7 +14,6 @@ mod tests;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-pub use self::addresses::{KnownAddresses, same_host};
 pub use self::cluster::{ClusterNode, ClusterNodes, ClusterView};
 pub use self::counters::Counters;
 pub use self::replication::{ListedReplica, Replication, Upstream};

@@ -1,8 +1,9 @@
 //! Who is primary, and who is in sync. Every command asks here, so that all give the same answer.
 
+use cachewright_model::peers::KnownAddresses;
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
-use super::{Instance, KnownAddresses, ListedReplica, Observed, Upstream};
+use super::{Instance, ListedReplica, Observed, Upstream};
 
 /// Replicas acknowledge their offset every second (`replicationCron` in replication.c).
 const MAX_LAG_SECONDS: u64 = 2;

@@ -1,5 +1,7 @@
 //! Replies and states that are hard to get from real servers.
 
+use cachewright_model::peers::KnownAddresses;
+
 use super::*;
 
 fn observed(info: &str) -> Observed {

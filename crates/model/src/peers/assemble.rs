@@ -48,7 +48,7 @@ impl Peers {
 
     /// Equal for files that run at the same time. Unrelated files for one address may be alternatives.
     fn set_name(&self, set: &ReplicaSet) -> String {
-        let first = set.primary.or_else(|| Some(set.sentinels.first()?.0));
+        let first = set.known_primary().or_else(|| Some(set.sentinels.first()?.0));
         first.map(|index| &self.all[index]).map_or_else(String::new, |peer| {
             if peer.config().bool_equals("cluster-enabled", true) {
                 peer.name_without_digits()
@@ -65,7 +65,7 @@ impl Peers {
         // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
         let may_get_replicas = (peer.copies > 1 && self.all.iter().any(|other| other.sentinel.is_some()))
             || !peer.config().bool_equals("cluster-enabled", false);
-        set.primary == Some(index)
+        set.known_primary() == Some(index)
             && peer
                 .runtime
                 .as_ref()
@@ -80,11 +80,12 @@ impl Peers {
     /// A single service may be scaled when it is started, and one or two files may be templates for more. If containers
     /// name their primary by an outside address, there are probably more of them on other hosts.
     fn is_complete(&self, set: &ReplicaSet, members: &[usize], may_belong: impl Fn(&Peer) -> bool) -> bool {
-        let primary = set.primary.map(|index| &self.all[index]);
+        let primary = set.known_primary().map(|index| &self.all[index]);
         let count: usize = members.iter().map(|index| self.all[*index].copies).sum();
         let is_private = |peer: &Peer| {
-            let mut upstreams = peer.replicaof().into_iter().chain(peer.monitored.values().cloned());
-            upstreams.all(|address| primary.is_some_and(|primary| primary.addresses.contains(&address.host)))
+            let mut upstreams = peer.endpoint.primaries();
+            upstreams
+                .all(|address| primary.is_some_and(|primary| primary.endpoint.has_address(&address.host)))
         };
         let minimum = if members.iter().all(|index| is_private(&self.all[*index])) { 2 } else { 3 };
         let mut others = self.all.iter().enumerate().filter(|(index, _)| !members.contains(index));
@@ -111,7 +112,7 @@ impl Assembler<'_> {
     fn deployment(&mut self, set: &ReplicaSet) -> Option<Deployment> {
         let (peers, members) = (self.peers, set.servers().collect::<Vec<_>>());
         // Sentinels can be counted even if their primary is not among the inputs.
-        let first = &peers.all[set.primary.or_else(|| Some(set.sentinels.first()?.0))?];
+        let first = &peers.all[set.known_primary().or_else(|| Some(set.sentinels.first()?.0))?];
         let may_be_replica = |peer: &Peer| {
             peer.sentinel.is_none()
                 && (peer.is_unknown("replicaof")
@@ -125,7 +126,7 @@ impl Assembler<'_> {
             nodes: self.nodes(set, &members),
             all_nodes_resolved: match members[..] {
                 [only] => peers.is_alone(set, only, may_be_replica),
-                _ => set.primary.is_some() && peers.is_complete(set, &members, may_be_replica),
+                _ => set.known_primary().is_some() && peers.is_complete(set, &members, may_be_replica),
             },
             invalid_settings: self.invalid_settings(&members),
             ..first.deployment.clone()
@@ -161,7 +162,8 @@ impl Assembler<'_> {
             ..first.sentinel.as_ref()?.sentinel_sets().next()?.clone()
         };
         let may_belong = |peer: &Peer| {
-            peer.sentinel.is_some() && (peer.monitored.is_empty() || peer.monitored.contains_key(master_name))
+            peer.sentinel.is_some()
+                && (peer.endpoint.monitored.is_empty() || peer.endpoint.monitored.contains_key(master_name))
         };
         // Rules only count the sentinels of a complete set.
         sentinels.all_nodes_resolved = self.peers.is_complete(set, &members, may_belong);

@@ -78,12 +78,10 @@ impl<'m> Link<'m> {
     /// Whether the connection is known not to use loopback.
     pub fn is_remote(&self) -> bool {
         match (self.client.network(), self.server.network()) {
-            (Network::Unknown, _) | (_, Network::Unknown) => self.address.as_ref().is_some_and(|address| {
-                !address.is_loopback() && address.host.parse::<std::net::IpAddr>().is_ok()
-            }),
-            (client, server) => {
-                client != server && !(self.client.may_share_network() && self.server.may_share_network())
+            (Network::Unknown, _) | (_, Network::Unknown) => {
+                self.address.as_ref().is_some_and(|address| !address.is_loopback() && address.ip().is_some())
             }
+            _ => self.client.endpoint.is_remote_from(&self.server.endpoint),
         }
     }
 }
@@ -130,7 +128,7 @@ impl Peers {
     fn sentinel_links(&self, set: &ReplicaSet) -> Vec<Link<'_>> {
         let sentinels = set.sentinels.iter().filter_map(|(index, name)| {
             let peer = &self.all[*index];
-            Some((peer, peer.monitor(name)?, peer.monitored.get(name)?))
+            Some((peer, peer.monitor(name)?, peer.endpoint.monitored.get(name)?))
         });
         let mut sentinels: Vec<_> = sentinels.collect();
         sentinels.dedup_by(|a, b| std::ptr::eq(a.0, b.0));
@@ -154,26 +152,24 @@ impl Peers {
     }
 
     /// Shards are assigned at run time, so each node stands in for its future primary.
-    fn cluster_links(&self) -> impl Iterator<Item = Link<'_>> {
-        let nodes = self.all.iter().filter(|peer| peer.config().bool_equals("cluster-enabled", true));
-        // Nodes with and without a password are in different clusters.
-        let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
-        let (mut with_password, mut without_password) = (0, 0);
-        for peer in nodes.clone() {
-            if has_password(peer) {
-                with_password += peer.copies;
-            } else {
-                without_password += peer.copies;
+    fn cluster_links(&self) -> Vec<Link<'_>> {
+        let mut links = Vec::new();
+        for nodes in self.clusters() {
+            // Nodes with and without a password are variants, of which only one kind is in use.
+            let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
+            for &peer in &nodes {
+                let alike = nodes.iter().filter(|other| has_password(other) == has_password(peer));
+                if alike.map(|other| other.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS {
+                    links.push(Link {
+                        client: peer,
+                        server: peer,
+                        kind: LinkKind::FutureReplication,
+                        span: peer.config().setting_or_node_span("cluster-enabled"),
+                        address: None,
+                    });
+                }
             }
         }
-        let cluster_size =
-            move |peer: &Peer| if has_password(peer) { with_password } else { without_password };
-        nodes.filter(move |peer| cluster_size(peer) >= CLUSTER_WITH_REPLICAS).map(|peer| Link {
-            client: peer,
-            server: peer,
-            kind: LinkKind::FutureReplication,
-            span: peer.config().setting_or_node_span("cluster-enabled"),
-            address: None,
-        })
+        links
     }
 }

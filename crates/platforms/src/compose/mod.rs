@@ -33,9 +33,10 @@ impl Backend for Compose {
         renderer.try_add_global(FILE, WORLD_READABLE_MODE, text);
     }
 
-    fn check(&self, _: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+    fn check(&self, model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
         let mut found = containers::check(deployment);
         found.extend(survives(deployment));
+        found.extend(published_port(model, deployment));
         found
     }
 
@@ -57,6 +58,21 @@ impl Backend for Compose {
     fn replacement_reason(&self, old: &Model, new: &Model) -> Option<&'static str> {
         (project_name(old) != project_name(new)).then_some("the Compose project gets another name")
     }
+}
+
+fn published_port(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let port = deployment.published_port()?;
+    // Peers would send clients on to names that only containers can resolve.
+    if deployment.is_sentinel() || deployment.nodes.len() > 1 || !deployment.is_standalone() {
+        let help = "remove it, and put the clients into the same project";
+        return Some(unsupported(port.span, "only a single standalone server can publish its port", help));
+    }
+    let mut others = model.deployments.iter().filter_map(Deployment::published_port);
+    let earlier = others.find(|other| other.value == port.value && other.span < port.span)?;
+    let title = format!("two deployments publish port {}", port.value);
+    Some(
+        unsupported(port.span, title, "give one of them another port").related(earlier.span, "the other one"),
+    )
 }
 
 fn survives(deployment: &Deployment) -> Option<Diagnostic> {

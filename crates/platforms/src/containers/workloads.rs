@@ -58,6 +58,7 @@ pub(crate) struct HostFile {
 struct Pod {
     name: String,
     port: u16,
+    published_port: Option<u16>,
     memory_mib: Option<u64>,
     /// Only for memcached.
     arguments: Option<Vec<String>>,
@@ -167,6 +168,7 @@ impl Pod {
         Pod {
             name: node.id().0.clone(),
             port: node.node().port,
+            published_port: node.deployment.published_port().map(|port| port.value),
             memory_mib: memory.get(&node.host()).map(|bytes| bytes.div_ceil(1 << 20) + SPARE_MIB),
             // memcached.argv has reported any error.
             arguments: node.config().is_none().then(|| memcached::arguments(node.node()).unwrap_or_default()),

@@ -1,5 +1,6 @@
 //! Decides which files belong together, and which are only a part of another input.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -121,6 +122,56 @@ pub(super) fn read_groups(
     }
     // Only now is it known which files are servers, and which are included.
     read(group_by(stacks.iter().flat_map(|(group, _)| &group.inputs), set_dir))
+}
+
+/// Keeps one of the Compose projects of each directory, and returns the files that only the others have.
+///
+/// Compose runs one of them at a time. Those on the command line run together unless they declare the same service.
+pub(crate) fn remove_alternatives(stacks: &mut Vec<(Group, Stack)>) -> Vec<PathBuf> {
+    let mut projects: Vec<usize> = (0..stacks.len())
+        .filter(|index| {
+            stacks[*index].0.format() == InputFormat::Compose && !stacks[*index].1.servers.is_empty()
+        })
+        .collect();
+    // First the project with the most files on the command line, and then the one that Compose runs by default.
+    projects.sort_by_key(|index| {
+        let group = &stacks[*index].0;
+        let named = group.inputs.iter().filter(|input| input.is_named).count();
+        let is_default = group
+            .inputs
+            .iter()
+            .all(|input| is_default_compose_file(&input.path) || is_override_file(&input.path));
+        (Reverse(named), !is_default, group.inputs.len())
+    });
+    let (mut kept, mut removed) = (Vec::<usize>::new(), BTreeSet::new());
+    for index in projects {
+        let (group, stack) = &stacks[index];
+        let replaces = |other: &usize| {
+            let (other_group, other_stack) = &stacks[*other];
+            let is_shared =
+                |server: &ExistingServer| other_stack.servers.iter().any(|own| own.path() == server.path());
+            parent(other_group.name()) == parent(group.name())
+                && (!group.is_named() || stack.servers.iter().any(is_shared))
+        };
+        if kept.iter().any(replaces) {
+            removed.insert(index);
+        } else {
+            kept.push(index);
+        }
+    }
+    let files =
+        |index: &usize| stacks[*index].0.inputs.iter().map(|input| input.path.clone()).collect::<Vec<_>>();
+    let used: BTreeSet<PathBuf> = kept.iter().flat_map(files).collect();
+    let unused: BTreeSet<PathBuf> =
+        removed.iter().flat_map(files).filter(|path| !used.contains(path)).collect();
+    for index in removed.into_iter().rev() {
+        stacks.remove(index);
+    }
+    unused.into_iter().collect()
+}
+
+fn is_override_file(path: &Path) -> bool {
+    file_name(path).contains("compose.override.")
 }
 
 fn group_by<'a, K: Ord>(

@@ -14,7 +14,7 @@ use cachewright_servers::text::code_lines;
 use strum::VariantArray;
 
 use self::classify::{FileClass, classify, is_candidate};
-pub(crate) use self::group::Group;
+pub(crate) use self::group::{Group, remove_alternatives};
 pub(crate) use self::unread::UnreadFile;
 use self::unread::UnreadReason;
 use crate::files::{ConfinedReader, Excludes, FileError};

@@ -6,12 +6,12 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, RuleGroup, Sources,
 
 use cachewright_lint::{apply_lints, check};
 use cachewright_model::Model;
-use cachewright_model::peers::{Address, Peer, Peers};
+use cachewright_model::peers::{Peer, Peers};
 use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
 
 use super::{Copies, declared_replicas};
-use crate::{ExistingServer, Stack};
+use crate::Stack;
 
 /// Rules compare servers in pairs. Identical pods count once.
 const MAX_PEERS: usize = 250;
@@ -32,14 +32,30 @@ pub(super) fn check_together(
         return false;
     }
     let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else { return true };
-    let model =
-        Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect()).into_model(base);
+    let peers = Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect());
+    let likely = peers.with_assumptions();
+    let model = peers.into_model(base);
     let mut found = check(&model);
+    if let Some(likely) = likely {
+        add_likely(check(&likely.into_model(base)), &mut found);
+    }
     apply_lints(&model, today, &mut found);
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
     diagnostics.extend(merge_copied_lines(&stack.sources, found));
     true
+}
+
+/// Adds what only follows from links that are assumed, as they are by `import`. It is never an error.
+fn add_likely(likely: Diagnostics, found: &mut Diagnostics) {
+    let certain: BTreeSet<_> = found.iter().map(|diagnostic| (diagnostic.rule, diagnostic.span())).collect();
+    for diagnostic in likely {
+        if !certain.contains(&(diagnostic.rule, diagnostic.span())) {
+            let note =
+                "the files do not show which server is the primary, so this assumes the only one that fits";
+            found.push(Diagnostic { level: Level::Warning, ..diagnostic }.note(note));
+        }
+    }
 }
 
 fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
@@ -58,32 +74,31 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         _ => None,
     };
     let hash = |span: Span| Some((span, hash_at(&stack.sources, span)?));
+    let deployment = result.known_config.clone().filter(|config| config.nodes.len() == 1)?;
+    let mut endpoint = server.endpoint();
+    endpoint.addresses = indexes.iter().flat_map(|index| stack.servers[*index].addresses.clone()).collect();
+    // `replicas` counts all servers of the declaration, so it only applies if they are all identical.
+    let is_whole_declaration = siblings.count() == indexes.len();
+    endpoint.copies =
+        if is_whole_declaration { declared_replicas(server).max(indexes.len()) } else { indexes.len() };
+    // An operator or chart changes the roles in ways that its input does not show.
+    let is_managed = server.runtime.as_ref().is_some_and(|runtime| runtime.is_managed);
+    if is_managed || deployment.setting(&deployment.nodes[0], "replicaof").is_none() {
+        endpoint.replicaof = None;
+    }
+    if is_managed || !is_known("monitor") {
+        endpoint.monitored.clear();
+    }
     Some(Peer {
         name: result.row(server).name,
-        // `replicas` counts all servers of the declaration, so it only applies if they are all identical.
-        copies: if siblings.count() == indexes.len() {
-            declared_replicas(server).max(indexes.len())
-        } else {
-            indexes.len()
-        },
-        addresses: indexes.iter().flat_map(|index| stack.servers[*index].addresses.clone()).collect(),
+        copies: endpoint.copies,
+        endpoint,
         runtime: server.runtime.clone(),
-        deployment: result.known_config.clone().filter(|config| config.nodes.len() == 1)?,
+        deployment,
         sentinel: sentinel.cloned(),
-        monitored: if is_known("monitor") { monitored(server) } else { BTreeMap::new() },
         sentinel_id: id,
         password_hashes: server.password_spans().into_iter().filter_map(hash).collect(),
     })
-}
-
-fn monitored(server: &ExistingServer) -> BTreeMap<String, Spanned<Address>> {
-    let primaries = server.sentinel_lines("monitor").filter_map(|(span, args)| {
-        let [name, host, port, _] = args else { return None };
-        let address =
-            Address { host: host.to_string_lossy().into_owned(), port: port.to_string_lossy().parse().ok()? };
-        Some((name.to_string_lossy().into_owned(), Spanned::new(address, span)))
-    });
-    primaries.collect()
 }
 
 /// The hash of the password in an argument or an ACL rule. `None` if it may be a placeholder or has escapes.

@@ -1,4 +1,4 @@
-use cachewright_diagnostic::{Diagnostic, Rule};
+use cachewright_diagnostic::{Diagnostic, Level, Rule};
 use cachewright_lint::example::Example;
 
 use crate::example::check_example;
@@ -201,5 +201,41 @@ fn the_examples_on_rule_pages_have_their_finding_until_they_are_fixed() {
     for rule in rules {
         assert_eq!(rule_names(&Example::failing(rule)), [rule.name]);
         assert_eq!(rule_names(&Example::passing(rule)), [""; 0], "{}", rule.name);
+    }
+}
+
+#[test]
+fn an_address_means_what_it_does_inside_the_container() {
+    for (primary, keys, expected) in [
+        ("main 6379", "", "peers-locked-out"),
+        ("MAIN. 6379", "", "peers-locked-out"),
+        ("main 7001", "", "wrong-primary"),
+        ("host.docker.internal 7001", "", "peers-locked-out"),
+        ("host.docker.internal 6379", "", ""),
+        ("box 7001", "extra_hosts: ['box:host-gateway']", "peers-locked-out"),
+        ("box 7001", "", ""),
+        ("127.0.0.1 7001", "", "wrong-primary"),
+        ("127.0.0.1 7001", "network_mode: host", "peers-locked-out"),
+        ("127.0.0.1 6379", "network_mode: 'service:main'", "peers-locked-out"),
+    ] {
+        let compose = format!(
+            "services:\n  main: {{image: redis:7.4, command: --requirepass a, ports: ['7001:6379']}}\n  \
+             copy: {{image: redis:7.4, command: --port 6380 --requirepass a --replicaof {primary}, {keys}}}\n"
+        );
+        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
+        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+        assert_eq!(rules.join(" "), expected, "{compose}");
+    }
+}
+
+#[test]
+fn a_finding_about_an_assumed_primary_is_a_warning() {
+    let replica = ("b.conf", "replicaof 10.0.0.1 6379\n");
+    for (primary, level) in
+        [("requirepass a\n", Level::Warning), ("requirepass a\nbind 10.0.0.1\n", Level::Error)]
+    {
+        let found = check_example(&[("a.conf", primary), replica]).diagnostics;
+        let found: Vec<_> = found.iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect();
+        assert_eq!(found, [("peers-locked-out", level)]);
     }
 }

@@ -20,10 +20,14 @@ const OPTIONAL_ADDRESSES_SINCE: Version = Version::new(6, 2, 0);
 /// Adds these settings to both the tables for the spec and the values that it is compared with.
 pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut Original<'_>) {
     let is_unset = |name| original.value(name).is_none();
+    let (server, has_hosts) = (instance.server, instance.platform.has_hosts());
+    // What may be narrower than the default is left to the spec, which listens on the host's address.
+    let may_have_addresses =
+        |name| server.may_set_unseen(name) || server.live.is_some() && server.kind == ConfigKind::Sentinel;
     let mut implied = Vec::new();
     match instance.server.kind {
         ConfigKind::Memcached => {
-            if is_unset("listen") {
+            if has_hosts && is_unset("listen") && !may_have_addresses("listen") {
                 implied.push(("listen", untyped(["*"])));
             }
             if is_unset("port") {
@@ -35,16 +39,29 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>, original: &mut 
                 implied.push(("port", Value::Integer(26379)));
             }
         }
+        ConfigKind::Server | ConfigKind::Acl if !has_hosts => {
+            // Only some images turn it off, but a platform may do so for all.
+            if is_unset("protected-mode") {
+                implied.push(("protected-mode", Value::Bool(true)));
+            }
+        }
         ConfigKind::Server | ConfigKind::Acl => {
             let is_public = |dir: &Value| instance.server.is_public(&dir.to_string());
             implied.extend(absolute_dir(instance).filter(is_public).map(|dir| ("dir", dir)));
         }
     }
-    implied.extend(default_bind(instance, original).map(|addresses| ("bind", addresses)));
+    if has_hosts && !may_have_addresses("bind") {
+        implied.extend(default_bind(instance, original).map(|addresses| ("bind", addresses)));
+    }
     for (name, value) in implied {
         let key = SettingKey::setting(&instance.target, name);
         if !original.withheld.contains_key(&LineKey::Setting(key.clone())) {
-            instance.config.set(name, RawValue::Text(value.to_string()), Span::default());
+            let raw = if let Value::Bool(flag) = value {
+                RawValue::Bool(flag)
+            } else {
+                RawValue::Text(value.to_string())
+            };
+            instance.config.set(name, raw, Span::default());
             original.config.set(key, vec![value], ValueOrigin::Written(None));
         }
     }

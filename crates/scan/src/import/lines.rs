@@ -85,6 +85,8 @@ pub enum LineOutcome {
     Rederived(Derivation),
     #[strum(to_string = "left out: only Debian's start script reads it")]
     WrapperOnly,
+    #[strum(to_string = "left out: the spec sets up the container")]
+    Provided,
     #[strum(to_string = "different in the spec")]
     Different,
     #[strum(to_string = "left out: the spec cannot express it")]
@@ -111,7 +113,7 @@ impl LineOutcome {
             | Self::Redundant
             | Self::Replaced
             | Self::Generated => None,
-            Self::Added | Self::Rederived(_) | Self::WrapperOnly => Some(Severity::Warning),
+            Self::Added | Self::Rederived(_) | Self::WrapperOnly | Self::Provided => Some(Severity::Warning),
             Self::Different
             | Self::Unsupported
             | Self::Unknown

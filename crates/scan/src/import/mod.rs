@@ -10,6 +10,7 @@ pub mod live;
 mod managed;
 mod notes;
 mod original;
+mod platform;
 mod rendered;
 mod repair;
 mod scale;
@@ -22,6 +23,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
 use cachewright_lint::{Compiled, compile, compile_layers};
 use cachewright_model::ServerConfig;
+use cachewright_model::peers::Resolver;
 use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};
 use cachewright_servers::catalog::{Modules, Release, Target, directive};
@@ -30,12 +32,10 @@ pub(crate) use self::lines::LineReport;
 pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
 use self::original::Original;
+use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
 use super::existing::{stated_release, target_for_import};
-use crate::{
-    ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, assume_primary_addresses,
-    build_skeleton,
-};
+use crate::{ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
 #[derive(Debug, thiserror::Error)]
@@ -69,7 +69,8 @@ impl ImportedSpec {
     }
 }
 
-/// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`].
+/// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`]. Containers keep their platform,
+/// unless a spec cannot describe them there.
 ///
 /// # Errors
 /// A version that is not supported, or only servers of other engines.
@@ -79,14 +80,35 @@ pub fn import(
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, ImportError> {
-    import_with_secrets(name, stack, ImportedSecrets::default(), release, today)
+    // Only a finished spec shows what its platforms cannot do. Each round moves more servers to hosts.
+    let mut obstacles = Obstacles::new();
+    loop {
+        let imported = generate(name, stack, ImportedSecrets::default(), Some(&obstacles), release, today)?;
+        if !platform::add_unsupported(&imported, &mut obstacles) {
+            return Ok(imported);
+        }
+    }
 }
 
+/// For comparing two imports: all servers are on hosts, where a spec can have every setting.
+///
 /// Passwords that are already in `secrets` keep their references, and other passwords get different ones.
 pub fn import_with_secrets(
     name: &str,
     stack: &Stack,
     secrets: ImportedSecrets,
+    release: Option<Release>,
+    today: Date,
+) -> Result<ImportedSpec, ImportError> {
+    generate(name, stack, secrets, None, release, today)
+}
+
+/// `obstacles` has indexes in the stack. Without it, all servers are on hosts.
+fn generate(
+    name: &str,
+    stack: &Stack,
+    secrets: ImportedSecrets,
+    obstacles: Option<&Obstacles>,
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, ImportError> {
@@ -103,18 +125,32 @@ pub fn import_with_secrets(
     }
     let (servers, stack_indexes): (Vec<_>, Vec<_>) = supported.into_iter().unzip();
     let mut secrets = secrets.for_sources(sources);
+    let mut instances = Vec::new();
+    for server in &servers {
+        instances.push(ImportedInstance::read(
+            server,
+            target(sources, server, release, today)?,
+            &mut secrets,
+        ));
+    }
+    let resolver = link(&mut instances, sources, &mut notes);
+    if let Some(obstacles) = obstacles {
+        let known = stack_indexes.iter().enumerate();
+        let known = known.filter_map(|(index, in_stack)| Some((index, obstacles.get(in_stack)?.clone())));
+        for (index, message) in platform::choose(&mut instances, &resolver, known.collect()) {
+            notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, &message));
+        }
+    }
     // Each server is read twice: into the tables for the spec, and into the values that the spec must reproduce.
-    let (mut instances, mut originals, mut configs) = (Vec::new(), Vec::new(), BTreeMap::new());
-    for (server, index) in servers.iter().zip(&stack_indexes) {
-        let mut instance =
-            ImportedInstance::read(server, target(sources, server, release, today)?, &mut secrets);
-        let mut original = Original::read(&instance, sources);
+    let (mut originals, mut configs) = (Vec::new(), BTreeMap::new());
+    for (instance, index) in instances.iter_mut().zip(&stack_indexes) {
+        let mut original = Original::read(instance, sources);
+        platform::withhold_provided(instance, &mut original);
         let withheld: Vec<Span> =
             original.withheld.keys().flat_map(|key| original.spans[key].clone()).collect();
         instance.withhold(&withheld, sources);
-        configs.insert(*index, implied::with_data_dir(&instance, &original));
-        implied::make_explicit(&mut instance, &mut original);
-        instances.push(instance);
+        configs.insert(*index, implied::with_data_dir(instance, &original));
+        implied::make_explicit(instance, &mut original);
         originals.push(original);
     }
     notes.extend(notes::from_readers(stack));
@@ -125,17 +161,19 @@ pub fn import_with_secrets(
     if servers.iter().any(|server| server.live.is_none() && stated_release(server, release).is_none()) {
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
-    for index in assume_primary_addresses(&mut instances) {
-        let message = "the spec assumes that this is the primary that the others refer to";
-        notes.push(Note::at(Severity::Warning, sources, servers[index].declaration.span, message));
+    for path in &stack.alternatives {
+        let message =
+            format!("{} is an alternative to another Compose file: import it separately", path.display());
+        notes.push(Note::warning(message));
     }
 
     // The compiled skeleton shows what a spec derives by itself. Only the rest has to be written.
-    let mut draft = build_skeleton(name, &instances);
+    let mut draft = build_skeleton(name, &instances, &resolver);
     if let Some(model) = compile_table(&draft.root, sources, today).model {
         let skeleton = rendered_nodes(&model, &draft, &secrets);
         settings::add_settings(&mut draft, &instances, &originals, &skeleton);
     }
+    notes.extend(platform::notes(&instances, &draft, sources));
     notes.extend(draft.assumptions.iter().map(Note::warning));
     let allowed: Vec<&str> = repair::repair(&mut draft, sources, today).into_iter().collect();
     if !allowed.is_empty() {
@@ -147,9 +185,9 @@ pub fn import_with_secrets(
     let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);
     let nodes =
         compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
-    let lines = verify::compare(&instances, originals, &nodes, sources);
+    let lines = verify::compare(&instances, &resolver, originals, &nodes, sources);
     for (index, instance) in instances.iter().enumerate() {
-        notes.extend(notes::about_server(instance, &instances, nodes.get(&index), sources));
+        notes.extend(notes::about_server(instance, &instances, &resolver, nodes.get(&index), sources));
     }
     notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
@@ -161,6 +199,18 @@ pub fn import_with_secrets(
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
     Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes, configs })
+}
+
+/// Finds out who connects to whom, and gives each primary the address that it is assumed to have.
+fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut Vec<Note>) -> Resolver {
+    let endpoints = instances.iter().map(|instance| instance.endpoint.clone()).collect();
+    let resolver = Resolver::new(endpoints).with_assumptions();
+    for (index, address) in resolver.assumed_addresses() {
+        instances[index].address = Some(address.host.clone());
+        let message = "the spec assumes that this is the primary that the others refer to";
+        notes.push(Note::at(Severity::Warning, sources, instances[index].server.declaration.span, message));
+    }
+    resolver
 }
 
 fn target(

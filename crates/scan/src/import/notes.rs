@@ -5,6 +5,7 @@ use std::fmt;
 
 use cachewright_diagnostic::{Level, Sources, Span, builtin};
 use cachewright_lint::Compiled;
+use cachewright_model::peers::Resolver;
 use cachewright_model::runtime::NetworkMode;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};
@@ -137,6 +138,7 @@ pub(super) fn shared_variables(
 pub(super) fn about_server(
     instance: &ImportedInstance<'_>,
     instances: &[ImportedInstance<'_>],
+    resolver: &Resolver,
     node: Option<&Rendered<'_>>,
     sources: &Sources,
 ) -> Vec<Note> {
@@ -158,6 +160,7 @@ pub(super) fn about_server(
         Some(_) => {}
     }
     if server.kind == ConfigKind::Server
+        && instance.platform.has_hosts()
         && !instance.text_setting(&["dir"]).is_some_and(|dir| dir.starts_with('/'))
     {
         add(
@@ -197,7 +200,16 @@ pub(super) fn about_server(
     if let Some(note) = server.runtime.as_ref().and_then(|runtime| runtime.operator_users_note) {
         add(Severity::Warning, note);
     }
-    if server.kind == ConfigKind::Sentinel && server.live.is_some() && instance.may_need_login(instances) {
+    if server.kind == ConfigKind::Sentinel && server.live.is_some() {
+        add(
+            Severity::Unknown,
+            "running sentinels do not show `bind`: the spec listens on the host's address and on loopback",
+        );
+    }
+    if server.kind == ConfigKind::Sentinel
+        && server.live.is_some()
+        && instance.may_need_login(instances, resolver)
+    {
         add(
             Severity::Unknown,
             "a login may be lost: running sentinels do not show `auth-pass`, so set their `auth`",

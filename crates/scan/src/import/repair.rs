@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag};
-
+use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag, builtin};
 use cachewright_model::spec::Date;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
@@ -20,7 +19,10 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
     for _ in 0..BASE_ROUNDS + draft.nodes.len() {
         let (before, diagnostics) =
             (draft.root.clone(), compile_table(&draft.root, sources, today).diagnostics);
-        let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+        // A server that its platform cannot run keeps its settings, and moves to a host.
+        let errors = diagnostics.iter().filter(|diagnostic| {
+            !diagnostic.rule.is_lint() && diagnostic.rule != builtin::UNSUPPORTED_ON_PLATFORM
+        });
         for span in errors.filter_map(Diagnostic::span).filter(|span| span.start < span.end) {
             remove_entries(&mut draft.root, span);
         }

@@ -27,7 +27,7 @@ pub(super) fn expand<'s>(
         }
         let mut add =
             |severity, message: &str| notes.push(Note::at(severity, &stack.sources, count.span, message));
-        add(Severity::Warning, "each of these containers gets a numbered host: set their addresses");
+        add(Severity::Warning, "each of these containers becomes a node with a name of its own");
         if count.value > MAX_COPIES {
             add(Severity::Unknown, &format!("the limit is {MAX_COPIES} containers for each service"));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::spec::raw::{RawEntry, RawTable, RawValue};
-use cachewright_model::{SettingKey, UnknownScope};
+use cachewright_model::{Derivation, SettingKey, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 
@@ -99,8 +99,9 @@ fn differing_settings(
         {
             value = RawValue::Integer(number);
         }
-        // A spec can only change a derived setting with `{ override = … }`.
-        if node.derivation(&key).is_some() || key.name() == "cluster-enabled" {
+        // A spec can only change a derived setting with `{ override = … }`. A platform only has defaults.
+        let is_derived = node.derivation(&key).is_some_and(|from| from != Derivation::Platform);
+        if is_derived || key.name() == "cluster-enabled" {
             let mut table = RawTable::default();
             table.set("override", value, span);
             value = RawValue::Table(table);

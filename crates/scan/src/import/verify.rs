@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_model::peers::{Address, Resolver};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SettingKey, UnknownScope, compare as compare_configs};
 use cachewright_servers::value::Value;
@@ -10,7 +11,7 @@ use cachewright_servers::value::Value;
 use super::lines::{LineKey, LineOutcome, LineReport};
 use super::original::{Original, untyped};
 use super::rendered::Rendered;
-use crate::{ImportedInstance, find_server};
+use crate::ImportedInstance;
 
 /// Stands for a name that must not be printed.
 const HIDDEN_NAME: &str = "…";
@@ -18,6 +19,7 @@ const HIDDEN_NAME: &str = "…";
 /// One report for each line, and for each setting that only the spec has. Copies of a server share their reports.
 pub(super) fn compare(
     instances: &[ImportedInstance<'_>],
+    resolver: &Resolver,
     originals: Vec<Original<'_>>,
     nodes: &BTreeMap<usize, Rendered<'_>>,
     sources: &Sources,
@@ -25,7 +27,8 @@ pub(super) fn compare(
     let mut reports = BTreeSet::new();
     for (index, (instance, mut original)) in instances.iter().zip(originals).enumerate() {
         translate_primaries(&mut original, |host, port| {
-            nodes.get(&find_server(instances, instance, host, port)?)?.own_address()
+            let address = Address { host: host.to_owned(), port };
+            nodes.get(&resolver.resolve(&instance.endpoint, &address)?)?.own_address()
         });
         let may_be_edited =
             instance.server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnyLine);

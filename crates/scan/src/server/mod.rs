@@ -2,6 +2,7 @@
 
 mod argv;
 mod config;
+mod endpoint;
 mod start_vars;
 mod template;
 #[cfg(test)]
@@ -38,6 +39,8 @@ pub struct ExistingServer {
     pub declaration: Spanned<PathBuf>,
     /// Every DNS name and IP address that its platform gives it, the most specific first.
     pub addresses: Vec<String>,
+    /// Equal for the servers of a stack whose files are used together, such as those of one Compose project.
+    pub(crate) project: usize,
     /// Known from its image or binary, even if the version is not.
     pub engine: Option<Engine>,
     /// With the span of the image tag.
@@ -74,6 +77,7 @@ impl ExistingServer {
             kind,
             declaration: Spanned::new(name.as_str().into(), name.span()),
             addresses: Vec::new(),
+            project: 0,
             engine: None,
             release: None,
             may_be_outdated: false,
@@ -225,6 +229,11 @@ impl ExistingServer {
     /// Whether its container runs none of the engines that we know.
     pub fn is_fork(&self) -> bool {
         self.runtime.is_some() && self.engine.is_none() && self.order.is_empty()
+    }
+
+    /// Whether it is a service or a pod. An image alone has no name, and no peers.
+    pub(crate) fn is_named_container(&self) -> bool {
+        self.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && !runtime.is_image_only)
     }
 
     /// Whether a path or a host name, which has no source map, may be printed or copied into a spec.

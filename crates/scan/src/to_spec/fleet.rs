@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::Span;
-use cachewright_model::spec::TopologyKind;
+use cachewright_model::peers::Resolver;
+use cachewright_model::sentinels_dir;
 use cachewright_model::spec::raw::{RawTable, RawValue};
+use cachewright_model::spec::{Platform, TopologyKind, is_name};
 use cachewright_servers::catalog::{Engine, Modules, Target};
 
 use super::ConfigKind;
 use super::groups::{ServerGroup, group_sentinels, group_servers};
 use super::hosts::Hosts;
 use super::instance::ImportedInstance;
-use super::names::{deployment_name, unique_name};
+use super::names::{deployment_name, name_on, unique_name};
 use super::pins::{guessed_pins, observed_pins};
 use super::sentinel::MonitoredPrimary;
 use super::tables::{same_value, set_path, text_node};
@@ -23,12 +25,16 @@ const MAX_SENTINELS: i64 = 15;
 /// Three shards with one replica each. Smaller clusters are assumed to have no replicas.
 const MIN_NODES_WITH_REPLICAS: usize = 6;
 
+const DEFAULT_NAMESPACE: &str = "default";
+
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug, Default)]
 pub(crate) struct SpecDraft {
     pub root: RawTable,
     /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
+    /// The indexes of the instances whose port the spec publishes.
+    pub published: BTreeSet<usize>,
     /// What the input leaves open, and the user should confirm.
     pub assumptions: Vec<String>,
 }
@@ -37,12 +43,17 @@ pub(crate) struct SpecDraft {
 type RecordPath<'a> = (&'static str, &'a str);
 
 /// Derives hosts, deployments and sentinel sets from the imported servers.
-pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
+pub(crate) fn build_skeleton(
+    name: &str,
+    instances: &[ImportedInstance<'_>],
+    resolver: &Resolver,
+) -> SpecDraft {
     let mut builder =
         SkeletonBuilder { hosts: Hosts::new(instances), draft: SpecDraft::default(), instances };
     builder.draft.root.set("format", RawValue::Integer(1), Span::default());
     builder.draft.root.set("name", text(&sanitize_name(name)), Span::default());
-    let groups = group_servers(instances);
+    builder.add_platform();
+    let groups = group_servers(instances, resolver);
     for group in &groups {
         builder.add_deployment(group);
     }
@@ -82,7 +93,60 @@ impl<'i> SkeletonBuilder<'i, '_> {
         self.instances[*group.sentinels.first()?].monitored.get(group.master_name.as_ref()?)
     }
 
-    fn add_record(&mut self, record: RecordPath<'_>, target: Target, port: u16, default_port: u16) {
+    /// The platform of the whole spec, if all servers have the same one.
+    fn common_platform(&self) -> Option<Platform> {
+        let first = self.instances.first()?.platform;
+        self.instances.iter().all(|instance| instance.platform == first).then_some(first)
+    }
+
+    fn add_platform(&mut self) {
+        if let Some(platform) = self.common_platform().filter(|platform| *platform != Platform::default()) {
+            self.draft.root.set("platform", text(platform.name()), Span::default());
+        }
+        let pods = self.instances.iter().filter(|instance| instance.platform.has_pods());
+        let namespaces: BTreeSet<&str> = pods
+            .map(|pod| {
+                let stated = pod.server.runtime.as_ref().and_then(|runtime| runtime.namespace.as_deref());
+                stated.filter(|name| is_name(name)).unwrap_or(DEFAULT_NAMESPACE)
+            })
+            .collect();
+        let Some(first) = namespaces.first() else { return };
+        self.draft.root.set("namespace", text(first), Span::default());
+        if namespaces.len() > 1 {
+            self.draft.assumptions.push(format!("a spec has one namespace: all pods are in `{first}`"));
+        }
+    }
+
+    /// Writes where independent servers run, and returns the name of each one's host.
+    fn place(&mut self, record: RecordPath<'_>, prefix: &str, members: &[usize]) -> Vec<String> {
+        if self.instances[members[0]].platform.has_hosts() {
+            let hosts = self.hosts.add_servers(members);
+            self.set(record, &["hosts"], list(&hosts));
+            return hosts;
+        }
+        // Without a count, a spec has one server, but three sentinels.
+        if members.len() > 1 || record.0 == "sentinels" {
+            self.set(record, &["count"], count(members.len()));
+        }
+        if let [only] = members
+            && let Some(port) = self.instances[*only].published_port()
+        {
+            self.set(record, &["container", "publish"], RawValue::Integer(port.into()));
+            self.draft.published.insert(*only);
+        }
+        containers(prefix, members.len())
+    }
+
+    fn add_record(
+        &mut self,
+        record: RecordPath<'_>,
+        (platform, target): (Platform, Target),
+        port: u16,
+        default_port: u16,
+    ) {
+        if platform != Platform::default() && self.common_platform().is_none() {
+            self.set(record, &["platform"], text(platform.name()));
+        }
         self.set(record, &["version"], text(&target.versions.to_string()));
         if target.build.modules != Modules::NONE {
             self.set(record, &["build", "modules"], RawValue::Bool(true));
@@ -119,26 +183,30 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let target = self.target(group);
         let record = (target.engine.name(), group.name.as_str());
         let first = group.members.first().map(|index| &self.instances[*index]);
-        let primary_port = group.unimported_primary.as_ref().map(|(_, port)| *port);
+        let primary_port = group.unimported_primary.as_ref().map(|address| address.port);
         let port = primary_port.or(first.map(|first| first.port)).unwrap_or(6379);
-        let hosts = self.add_hosts(group, port);
-        self.add_record(record, target, port, 6379);
+        let platform = group.platform(self.instances);
+        self.add_record(record, (platform, target), port, 6379);
         self.set(record, &["topology"], text(group.topology.name()));
-        match group.topology {
-            TopologyKind::Cluster => self.add_cluster(record, group, &hosts),
+        let hosts = match group.topology {
             TopologyKind::Standalone => {
-                self.set(record, &["hosts"], list(&hosts));
+                let hosts = self.place(record, &group.name, &group.members);
                 self.add_nodes(record, &hosts, 0, &group.members, port);
+                hosts
             }
+            TopologyKind::Cluster if platform.has_hosts() => {
+                let hosts = self.hosts.add_servers(&group.members);
+                self.add_cluster(record, group, &hosts);
+                hosts
+            }
+            TopologyKind::Cluster => self.add_cluster_of_containers(record, group),
             TopologyKind::Replicated | TopologyKind::Sentinel => {
-                self.set(record, &["initial-primary"], text(&hosts[0]));
-                if hosts.len() > 1 {
-                    self.set(record, &["replicas"], list(&hosts[1..]));
-                }
+                let hosts = self.add_roles(record, group, port);
                 // A primary that was not imported has the first host, but no instance.
                 self.add_nodes(record, &hosts, primary_port.is_some().into(), &group.members, port);
+                hosts
             }
-        }
+        };
         let has_peers = group.topology != TopologyKind::Standalone;
         if let Some(tls) = first.and_then(|first| first.tls(has_peers)) {
             self.set(record, &["tls"], RawValue::Table(tls));
@@ -147,7 +215,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             // Nodes that share a host do not survive its failure.
             self.set(record, &["survives"], text("nothing"));
         }
-        if !has_peers && first.is_some_and(|first| first.in_cluster) {
+        if !has_peers && first.is_some_and(|first| first.endpoint.cluster.is_some()) {
             let name = &group.name;
             self.draft
                 .assumptions
@@ -155,19 +223,41 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
     }
 
-    /// The host of each node, including the nodes that only other servers mention.
-    fn add_hosts(&mut self, group: &ServerGroup, port: u16) -> Vec<String> {
-        let (name, mut hosts) = (&group.name, self.hosts.add_servers(&group.members));
-        if let Some((address, _)) = &group.unimported_primary {
-            hosts.insert(0, self.hosts.add(address, "primary"));
-            self.draft
-                .assumptions
-                .push(format!("the primary of `{name}` is not in the input: its settings are a guess"));
-        } else if group.is_primary_assumed {
-            let first = &hosts[0];
+    /// Writes the primary and its replicas, and returns the name of each one's host.
+    fn add_roles(&mut self, record: RecordPath<'_>, group: &ServerGroup, port: u16) -> Vec<String> {
+        let has_hosts = group.platform(self.instances).has_hosts();
+        let hosts = if has_hosts {
+            self.add_hosts(group, port)
+        } else {
+            containers(&group.name, group.members.len())
+        };
+        if has_hosts {
+            self.set(record, &["initial-primary"], text(&hosts[0]));
+        }
+        if hosts.len() > 1 {
+            self.set(
+                record,
+                &["replicas"],
+                if has_hosts { list(&hosts[1..]) } else { count(hosts.len() - 1) },
+            );
+        }
+        if group.is_primary_assumed {
+            let (name, first) = (&group.name, &hosts[0]);
             self.draft
                 .assumptions
                 .push(format!("`{name}` chooses its primary at run time: the spec assumes `{first}`"));
+        }
+        hosts
+    }
+
+    /// The host of each node, including the nodes that only other servers mention.
+    fn add_hosts(&mut self, group: &ServerGroup, port: u16) -> Vec<String> {
+        let (name, mut hosts) = (&group.name, self.hosts.add_servers(&group.members));
+        if let Some(address) = &group.unimported_primary {
+            hosts.insert(0, self.hosts.add(&address.host, "primary"));
+            self.draft
+                .assumptions
+                .push(format!("the primary of `{name}` is not in the input: its settings are a guess"));
         }
         if let Some(monitor) = self.monitor(group)
             && group.members.is_empty()
@@ -186,24 +276,14 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 .insert((record.0, name.clone(), format!("{host}-{}", instances[*index].port)), *index);
         }
         let (shards, replicas, pins) = observed_pins(group, instances, hosts).unwrap_or_else(|| {
-            let declared =
-                group.members.first().and_then(|first| instances[*first].server.runtime.as_ref()?.shards);
-            let nodes = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
-            if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
-                return (shards.into(), (nodes / shards - 1).into(), RawTable::default());
-            }
-            let has_replicas = hosts.len() >= MIN_NODES_WITH_REPLICAS && hosts.len().is_multiple_of(2);
-            let shards = if has_replicas { hosts.len() / 2 } else { hosts.len() };
-            self.draft
-                .assumptions
-                .push(format!("the shards of `{name}` are a guess: compare with `CLUSTER SHARDS`"));
+            let shards = self.shard_count(group);
             let ports: BTreeSet<u16> = group.members.iter().map(|index| instances[*index].port).collect();
             let pins = if ports.len() > 1 {
                 guessed_pins(group, instances, hosts, shards)
             } else {
                 RawTable::default()
             };
-            (shards.try_into().unwrap_or(1), has_replicas.into(), pins)
+            (shards.try_into().unwrap_or(1), (hosts.len() / shards - 1).try_into().unwrap_or(0), pins)
         });
         let mut seen = BTreeSet::new();
         let distinct: Vec<String> = hosts.iter().filter(|host| seen.insert(*host)).cloned().collect();
@@ -215,18 +295,51 @@ impl<'i> SkeletonBuilder<'i, '_> {
         }
     }
 
+    /// Returns the name of each container.
+    fn add_cluster_of_containers(&mut self, record: RecordPath<'_>, group: &ServerGroup) -> Vec<String> {
+        let shards = self.shard_count(group);
+        self.set(record, &["shards"], count(shards));
+        self.set(record, &["replicas"], count(group.members.len() / shards - 1));
+        let mut names = Vec::new();
+        for (position, index) in group.members.iter().enumerate() {
+            let name = format!("{}-{}-{}", group.name, position % shards + 1, position / shards);
+            self.draft.nodes.insert((record.0, group.name.clone(), name.clone()), *index);
+            names.push(name);
+        }
+        names
+    }
+
+    /// The number that an operator is given, or else a guess. It divides the number of nodes.
+    fn shard_count(&mut self, group: &ServerGroup) -> usize {
+        let nodes = group.members.len();
+        let runtime = self.instances[group.members[0]].server.runtime.as_ref();
+        let declared = runtime.and_then(|runtime| usize::try_from(runtime.shards?).ok());
+        if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
+            return shards;
+        }
+        let name = &group.name;
+        self.draft
+            .assumptions
+            .push(format!("the shards of `{name}` are a guess: compare with `CLUSTER SHARDS`"));
+        if nodes >= MIN_NODES_WITH_REPLICAS && nodes.is_multiple_of(2) { nodes / 2 } else { nodes }
+    }
+
     fn add_sentinels(&mut self, name: &str, members: &[usize], monitored: &[&ServerGroup]) {
         let (record, first) = (("sentinels", name), &self.instances[members[0]]);
         let monitors: Vec<_> = monitored.iter().filter_map(|group| self.monitor(group)).collect();
-        let mut hosts = self.hosts.add_servers(members);
+        let mut hosts = self.place(record, &sentinels_dir(name), members);
         // Containers are declared together, but other sentinels' files may just not have been given.
         let quorum = monitors.iter().filter_map(|monitor| Some(monitor.quorum?.value)).max();
-        let needed = if first.is_container() { 0 } else { quorum.unwrap_or(0).min(MAX_SENTINELS) };
+        let needed = if first.server.is_named_container() || !first.platform.has_hosts() {
+            0
+        } else {
+            quorum.unwrap_or(0).min(MAX_SENTINELS)
+        };
         for number in hosts.len() + 1..=needed.try_into().unwrap_or(0) {
             hosts.push(self.hosts.add_placeholder(&format!("sentinel-{number}")));
+            self.set(record, &["hosts"], list(&hosts));
         }
-        self.add_record(record, first.target, first.port, 26379);
-        self.set(record, &["hosts"], list(&hosts));
+        self.add_record(record, (first.platform, first.target), first.port, 26379);
         self.add_nodes(record, &hosts, 0, members, first.port);
         let mut targets = monitored.iter().map(|group| self.target(group)).chain([first.target]);
         if targets.any(|target| target.engine != Engine::Redis) {
@@ -273,16 +386,17 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let mut deployments: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for (index, instance) in instances.iter().enumerate() {
             if instance.server.kind == ConfigKind::Memcached {
-                let container = instance.is_container().then_some(&instance.server.declaration);
+                let container = instance.server.is_named_container().then_some(&instance.server.declaration);
                 deployments.entry((container, instance.port)).or_default().push(index);
             }
         }
         for ((_, port), members) in deployments {
             let first = &instances[members[0]];
-            let name = unique_name(&deployment_name(first, "memcached"), |name| taken.contains(name));
-            let (record, hosts) = (("memcached", name.as_str()), self.hosts.add_servers(&members));
-            self.add_record(record, first.target, port, 11211);
-            self.set(record, &["hosts"], list(&hosts));
+            let name = name_on(first.platform, &deployment_name(first.server, "memcached"));
+            let name = unique_name(&name, |name| taken.contains(name));
+            let record = ("memcached", name.as_str());
+            let hosts = self.place(record, &name, &members);
+            self.add_record(record, (first.platform, first.target), port, 11211);
             self.add_nodes(record, &hosts, 0, &members, port);
             taken.insert(name);
         }
@@ -302,6 +416,15 @@ fn shared_password<'m>(monitors: &[&'m MonitoredPrimary]) -> Option<&'m RawValue
 
 fn text(text: &str) -> RawValue {
     RawValue::Text(text.to_owned())
+}
+
+fn count(number: usize) -> RawValue {
+    RawValue::Integer(number.try_into().unwrap_or(i64::MAX))
+}
+
+/// The names that a spec gives to the containers of a deployment.
+fn containers(prefix: &str, count: usize) -> Vec<String> {
+    (0..count).map(|index| format!("{prefix}-{index}")).collect()
 }
 
 fn list(hosts: &[String]) -> RawValue {

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
-use cachewright_model::is_loopback;
+use cachewright_model::peers::{is_host, same_host};
 use cachewright_model::spec::raw::RawValue;
 use cachewright_servers::value::format_size;
 
 use super::SpecDraft;
-use super::addresses::is_address;
 use super::instance::ImportedInstance;
 use super::names::{deployment_name, unique_name};
 use super::tables::set_path;
@@ -35,13 +34,18 @@ impl<'i, 's> Hosts<'i, 's> {
 
     /// Returns the name of the host with this address. `fallback` names it if the address is not a host name.
     pub(super) fn add(&mut self, address: &str, fallback: &str) -> String {
-        let is_withheld = self.instances.iter().any(|instance| instance.withheld_words.contains(address));
+        let is_withheld = self
+            .instances
+            .iter()
+            .any(|instance| instance.withheld_words.iter().any(|word| same_host(word, address)));
         let is_declared = self.instances.iter().any(|instance| instance.server.address() == Some(address));
-        if (is_withheld && !is_declared) || !is_address(address) {
+        if (is_withheld && !is_declared) || !is_host(address) {
             return self.add_placeholder(fallback);
         }
-        if let Some((name, _)) =
-            self.by_name.iter().find(|(_, host)| host.address.as_deref() == Some(address))
+        if let Some((name, _)) = self
+            .by_name
+            .iter()
+            .find(|(_, host)| host.address.as_deref().is_some_and(|own| same_host(own, address)))
         {
             return name.clone();
         }
@@ -67,11 +71,13 @@ impl<'i, 's> Hosts<'i, 's> {
 
     fn add_server(&mut self, instance: &ImportedInstance<'_>) -> String {
         let name = match &instance.address {
-            Some(address) => self.add(address, &deployment_name(instance, "cache-1")),
+            Some(address) => self.add(address, &deployment_name(instance.server, "cache-1")),
             None => self.add_by_path(instance),
         };
         let limit = match &instance.server.runtime {
-            Some(runtime) if instance.is_container() => runtime.memory_limit.map(|limit| limit.value),
+            Some(runtime) if instance.server.is_named_container() => {
+                runtime.memory_limit.map(|limit| limit.value)
+            }
             _ => None,
         };
         self.by_name.entry(name.clone()).or_default().memory_limits.push(limit);
@@ -88,8 +94,8 @@ impl<'i, 's> Hosts<'i, 's> {
         // Servers that use the same port must be on different hosts.
         let same_port =
             self.instances.iter().filter(|other| other.address.is_none() && other.port == instance.port);
-        let mut primaries = self.instances.iter().flat_map(ImportedInstance::primaries);
-        if same_port.count() == 1 && primaries.all(|(host, _)| is_loopback(&host)) {
+        let mut primaries = self.instances.iter().flat_map(|other| other.endpoint.primaries());
+        if same_port.count() == 1 && primaries.all(|address| address.is_loopback()) {
             return self.add("127.0.0.1", "local");
         }
         let same_stem =

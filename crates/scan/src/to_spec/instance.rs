@@ -1,9 +1,11 @@
 //! Extracts a server's address, role and settings from its files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
+use cachewright_model::peers::{Endpoint, Resolver};
+use cachewright_model::runtime::{PortScope, PublishedPort};
+use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_servers::catalog::Target;
 
@@ -17,12 +19,12 @@ use super::{ConfigKind, ExistingServer, memcached, source_span};
 pub(crate) struct ImportedInstance<'s> {
     pub server: &'s ExistingServer,
     pub target: Target,
-    /// `None` if the files neither announce nor bind a specific address.
-    pub(super) address: Option<String>,
+    pub endpoint: Endpoint,
+    /// Where the spec runs it.
+    pub platform: Platform,
+    /// The address of its host. `None` if the input neither states nor suggests one.
+    pub address: Option<String>,
     pub(super) port: u16,
-    /// Host and port of its primary.
-    pub(super) replica_of: Option<(String, u16)>,
-    pub(super) in_cluster: bool,
     pub config: RawTable,
     pub users: RawTable,
     pub(super) monitored: BTreeMap<String, MonitoredPrimary>,
@@ -31,9 +33,6 @@ pub(crate) struct ImportedInstance<'s> {
 }
 
 const USUAL_MASTER_NAME: &str = "mymaster";
-
-const ANNOUNCE_SETTINGS: [&str; 4] =
-    ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
 
 impl<'s> ImportedInstance<'s> {
     pub(crate) fn read(server: &'s ExistingServer, target: Target, secrets: &mut ImportedSecrets) -> Self {
@@ -54,19 +53,10 @@ impl<'s> ImportedInstance<'s> {
             monitored.insert(USUAL_MASTER_NAME.to_owned(), MonitoredPrimary::default());
         }
         let text = |names: &[&str]| names.iter().find_map(|name| as_text(&config.get(name)?.value));
-        let bind_address = text(&["bind", "listen"]).and_then(|bind| {
-            let is_routable = |address: &&str| {
-                address.parse::<IpAddr>().is_ok_and(|ip| !ip.is_loopback() && !ip.is_unspecified())
-            };
-            bind.split([' ', ','])
-                .map(|address| address.trim_start_matches('-'))
-                .find(is_routable)
-                .map(str::to_owned)
-        });
-        let replica_of = text(&["replicaof", "slaveof"]).and_then(|primary| {
-            let (host, port) = primary.split_once(' ')?;
-            Some((host.to_owned(), port.trim().parse().ok()?))
-        });
+        let mut endpoint = server.endpoint();
+        if endpoint.monitored.is_empty() {
+            endpoint.unlocated_primary = monitored.keys().next().cloned();
+        }
         let default_port = match server.kind {
             ConfigKind::Sentinel => 26379,
             ConfigKind::Memcached => 11211,
@@ -79,15 +69,10 @@ impl<'s> ImportedInstance<'s> {
             port => port,
         };
         ImportedInstance {
-            address: server
-                .address()
-                .map(str::to_owned)
-                .or_else(|| text(&ANNOUNCE_SETTINGS))
-                .filter(|address| !address.is_empty())
-                .or(bind_address),
+            address: endpoint.own_host().map(str::to_owned),
+            endpoint,
+            platform: Platform::default(),
             port: port.unwrap_or(default_port),
-            replica_of,
-            in_cluster: text(&["cluster-enabled"]).as_deref() == Some("yes"),
             server,
             target,
             config,
@@ -149,7 +134,7 @@ impl<'s> ImportedInstance<'s> {
         if has_peers {
             tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
         }
-        if self.in_cluster {
+        if self.endpoint.cluster.is_some() {
             tls.set("cluster-bus", RawValue::Bool(is_on("tls-cluster")), Span::default());
         }
         let complete = tls.get("cert-file").is_some() && tls.get("key-file").is_some();
@@ -161,25 +146,25 @@ impl<'s> ImportedInstance<'s> {
         names.iter().find_map(|name| as_text(&self.config.get(name)?.value))
     }
 
-    pub(super) fn port_setting(&self, names: &[&str]) -> Option<u16> {
-        self.text_setting(names)?.parse().ok()
+    /// The port under which its machine publishes it on all addresses, which is the only way that a spec has.
+    pub(super) fn published_port(&self) -> Option<u16> {
+        let runtime = self.server.runtime.as_ref()?;
+        if !self.platform.is_one_machine() || self.server.kind == ConfigKind::Sentinel {
+            return None;
+        }
+        let is_public = |port: &&PublishedPort| !port.is_udp && port.scope == PortScope::AllInterfaces;
+        let port = runtime.ports.iter().filter(is_public).find(|port| port.target == self.port)?;
+        // Docker may choose the number, but a spec has to name one.
+        Some(port.published.unwrap_or(port.target))
     }
 
-    pub(super) fn announced_address(&self) -> Option<String> {
-        self.text_setting(&ANNOUNCE_SETTINGS)
-    }
-
-    /// Whether it is a Redis or Valkey server, rather than a sentinel or memcached.
-    pub(super) fn is_data_server(&self) -> bool {
-        matches!(self.server.kind, ConfigKind::Server | ConfigKind::Acl)
-    }
-
-    pub(super) fn is_in_pod(&self) -> bool {
-        self.server.runtime.as_ref().is_some_and(|runtime| runtime.platform.has_pods())
-    }
-
-    pub(super) fn is_container(&self) -> bool {
-        self.server.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && !runtime.is_image_only)
+    /// False only if all of its primaries were read, and have no password or users.
+    pub(crate) fn may_need_login(&self, instances: &[ImportedInstance<'_>], resolver: &Resolver) -> bool {
+        self.endpoint.primaries().any(|address| {
+            resolver.resolve(&self.endpoint, address).map(|index| &instances[index]).is_none_or(|primary| {
+                primary.config.get("requirepass").is_some() || !primary.users.entries.is_empty()
+            })
+        })
     }
 
     /// Whether the placeholder `name` may come from a file or a whole Secret, so that its name does not identify it.
@@ -187,12 +172,5 @@ impl<'s> ImportedInstance<'s> {
         let (env, placeholder) = (&self.server.env, format!("${{{name}}}"));
         let is_pod = self.server.runtime.iter().any(|runtime| runtime.workload.is_some());
         env.unread_source.is_some() || (is_pod && env.names_with_value(&placeholder).count() == 0)
-    }
-
-    /// Whether both are pods or containers from one template.
-    pub(super) fn is_copy_of(&self, other: &ImportedInstance<'_>) -> bool {
-        self.is_container()
-            && (self.server.kind, self.port) == (other.server.kind, other.port)
-            && self.server.declaration == other.server.declaration
     }
 }

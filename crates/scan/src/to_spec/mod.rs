@@ -1,6 +1,5 @@
 //! Converts existing servers into the tables of a spec. Nothing here reads files.
 
-mod addresses;
 mod fleet;
 mod groups;
 mod hosts;
@@ -18,12 +17,11 @@ use cachewright_diagnostic::{SourceId, Span};
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 
-pub(crate) use self::addresses::{assume_primary_addresses, find_server};
 pub(crate) use self::fleet::{SpecDraft, build_skeleton};
 pub(crate) use self::instance::ImportedInstance;
 pub(crate) use self::memcached::{read_options as read_memcached_options, written_options};
+pub(crate) use self::names::cluster_name;
 pub use self::secrets::ImportedSecrets;
-
 pub(crate) use self::tables::{as_text, same_value, set_path, set_path_with_span};
 use super::{ConfigKind, ExistingServer};
 

@@ -2,9 +2,12 @@
 
 use std::path::Path;
 
+use cachewright_model::spec::Platform;
+
 use super::ExistingServer;
-use super::instance::ImportedInstance;
 use crate::server::sanitize_name;
+
+pub(super) const UNNAMED_CLUSTER: &str = "cluster";
 
 /// Words that tell the members of one deployment apart.
 const ROLE_WORDS: [&str; 10] =
@@ -17,20 +20,25 @@ pub(super) fn unique_name(base: &str, is_taken: impl Fn(&str) -> bool) -> String
 }
 
 /// The name of a container's service or workload, or else one from the server's file.
-pub(super) fn deployment_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
-    match instance.server.path().iter().next() {
-        Some(workload) if instance.is_container() => {
+pub(super) fn deployment_name(server: &ExistingServer, fallback: &str) -> String {
+    match server.path().iter().next() {
+        Some(workload) if server.is_named_container() => {
             without_roles(sanitize_name(&workload.to_string_lossy()).split('-'), fallback)
         }
-        _ => sanitize_name(&name_from_path(instance.server, fallback)),
+        _ => sanitize_name(&name_from_path(server, fallback)),
     }
 }
 
-/// What the names of numbered containers have in common.
-pub(super) fn common_name(instance: &ImportedInstance<'_>, fallback: &str) -> String {
-    let name = if instance.is_container() { deployment_name(instance, fallback) } else { String::new() };
+/// What the names of a cluster's numbered containers have in common.
+pub(crate) fn cluster_name(node: &ExistingServer) -> String {
+    let name = if node.is_named_container() { deployment_name(node, UNNAMED_CLUSTER) } else { String::new() };
     let words = name.split(['-', '_']).map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()));
-    without_roles(words, fallback)
+    without_roles(words, UNNAMED_CLUSTER)
+}
+
+/// Kubernetes only takes DNS labels as names.
+pub(super) fn name_on(platform: Platform, name: &str) -> String {
+    if platform.has_pods() { name.to_ascii_lowercase().replace(['_', '.'], "-") } else { name.to_owned() }
 }
 
 fn without_roles<'a>(words: impl Iterator<Item = &'a str>, fallback: &str) -> String {

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cachewright_live::Address;
+use cachewright_model::peers::same_host;
 use cachewright_model::{Service, is_loopback};
 use tempfile::TempDir;
 
@@ -67,7 +68,7 @@ impl Ssh<'_> {
             && address.parse::<IpAddr>().is_ok()
             && !is_loopback(address)
             && let Ok(own) = host.text(&["hostname", "-I"])
-            && !own.split_whitespace().any(|own| cachewright_live::same_host(own, address))
+            && !own.split_whitespace().any(|own| same_host(own, address))
         {
             return Err(HostError::Unreachable(format!(
                 "`ssh {name}` leads to a machine that does not have the address {address}. If it is the right one, rename its \

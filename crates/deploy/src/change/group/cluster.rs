@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState, same_host};
+use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState};
+use cachewright_model::peers::same_host;
 use cachewright_model::placement::{ShardSlots, wanted_slots};
 use cachewright_model::{Deployment, Model, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_render::{meet_address, port_setting};

@@ -42,7 +42,8 @@ pub(super) fn may_be_same(member: &SetMember<'_>, instance: &Instance) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_live::{KnownAddresses, Observed};
+    use cachewright_live::Observed;
+    use cachewright_model::peers::KnownAddresses;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 mod groups;
 
 use cachewright_live::{
-    ClusterNodes, Error, ErrorKind, Instance, KnownAddresses, ListedReplica, NodeState, Observed,
-    ServerState, SetMember,
+    ClusterNodes, Error, ErrorKind, Instance, ListedReplica, NodeState, Observed, ServerState, SetMember,
 };
+use cachewright_model::peers::KnownAddresses;
 use cachewright_model::{AnyNode, Model, ServerConfig};
 use cachewright_render::client_files;
 use cachewright_servers::catalog::{Release, VersionRange};

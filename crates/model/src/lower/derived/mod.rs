@@ -112,13 +112,18 @@ pub(super) fn container_defaults(
     let Some(platform) = spec.platform.filter(|platform| platform.has_containers()) else {
         return Vec::new();
     };
-    // The official images turn the first off, but a spec means the same everywhere. Without the second, a replica that
-    // saves nothing comes back with the snapshot of its last full sync, and its empty primary must not start.
-    let names = ["protected-mode", "rdb-del-sync-files"]
-        .into_iter()
-        .take(if topology == TopologyKind::Standalone { 1 } else { 2 });
-    let unset = names.filter(|name| explicit.settings.get(name).is_none());
-    unset.map(|name| setting_from_args(name, ["yes"], Derivation::Platform, platform.span)).collect()
+    // If only the containers of one project can connect, protected mode would refuse just those. With a published port
+    // or a whole cluster of pods it stays on, although the official images turn it off.
+    let is_private =
+        platform.is_one_machine() && spec.container.iter().all(|container| container.publish.is_none());
+    let mut defaults = vec![("protected-mode", if is_private { "no" } else { "yes" })];
+    if topology != TopologyKind::Standalone {
+        // Otherwise a replica that saves nothing comes back with the snapshot of its last full sync, and its empty
+        // primary must not start.
+        defaults.push(("rdb-del-sync-files", "yes"));
+    }
+    let unset = defaults.into_iter().filter(|(name, _)| explicit.settings.get(name).is_none());
+    unset.map(|(name, word)| setting_from_args(name, [word], Derivation::Platform, platform.span)).collect()
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {

@@ -7,7 +7,7 @@ use super::common::ConfigTable;
 pub use crate::platform::Platform;
 use crate::spec::decode::{Decode, Decoder, decode_choice, record};
 use crate::spec::raw::RawNode;
-use crate::spec::scalars::ByteSize;
+use crate::spec::scalars::{ByteSize, Port};
 use crate::spec::shape::{DescribeSyntax, Keywords, Shape};
 
 impl DescribeSyntax for Platform {
@@ -40,6 +40,9 @@ record! {
         /// The image (the official one with the tag `version` if absent). It needs what the official ones have: a
         /// shell, the client, and a `/data` that the user 999 can write to.
         image: optional String,
+        /// Compose: the port on which the machine forwards to the server, on all of its addresses (none if absent). Only
+        /// for a deployment with one server.
+        publish: optional Port,
         /// Kubernetes: the size of each pod's volume (`"10gb"` if absent, `"1gb"` for sentinels).
         volume_size: optional ByteSize,
         /// Kubernetes: the storage class of the volumes (the cluster's default if absent).

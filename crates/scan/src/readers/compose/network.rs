@@ -49,6 +49,7 @@ pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Co
     let mode = owner.definition["network_mode"].text().and_then(network_mode);
     container.runtime.network = mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
     container.addresses = addresses(owner, links);
+    container.runtime.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
     // Docker ignores `ports` on the host's network.
     if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
         add_ports(&owner.definition["ports"], container);
@@ -75,6 +76,16 @@ fn addresses(Service { name, definition, .. }: &Service, links: &Links<'_>) -> V
     let aliases = links.aliases.get(name.as_str()).into_iter().flatten().copied();
     let mut seen = BTreeSet::new();
     known.chain(aliases).filter(|address| seen.insert(*address)).map(str::to_owned).collect()
+}
+
+/// Reads a mapping, or a list of `NAME:ADDRESS` or `NAME=ADDRESS`.
+fn extra_hosts(hosts: &Yaml) -> Vec<(String, String)> {
+    let listed = hosts.items().iter().filter_map(|entry| entry.as_str()?.split_once([':', '=']));
+    let mapped =
+        hosts.entries().iter().filter_map(|(name, address)| Some((name.as_str(), address.as_str()?)));
+    let entry =
+        |(name, address): (&str, &str)| (name.to_owned(), address.trim_matches(['[', ']']).to_owned());
+    listed.chain(mapped).map(entry).collect()
 }
 
 fn add_ports(entries: &Yaml, container: &mut Container) {

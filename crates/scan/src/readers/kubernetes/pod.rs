@@ -114,6 +114,7 @@ impl<'a> Pod<'a> {
             let Some(mut container) = self.container(yaml, &volumes) else { continue };
             container.is_likely_client = is_likely_client(yaml, !servers.is_empty());
             container.addresses = self.addresses(&services);
+            container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
             container.runtime.ports = self.published_ports(yaml, &services);
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);

@@ -186,6 +186,7 @@ impl<'a> PodSet<'a> {
         };
         self.container.runtime.operator_users_note =
             TEMPLATES[self.operator].get("users-note").map(String::as_str);
+        self.container.runtime.namespace = Some(self.resource.namespace_or_default().to_owned());
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
         let pod = |ordinal| {
             let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };

@@ -1,8 +1,10 @@
-//! The addresses under which servers mention each other.
+//! The addresses under which running servers mention each other. All of them must work from every node, so unlike an
+//! [`Endpoint`](super::Endpoint), they do not depend on who asks.
 
 use std::net::IpAddr;
 
-use cachewright_model::{AnyNode, Model, NodeKind};
+use super::same_host;
+use crate::{AnyNode, Model, NodeKind};
 
 const ANNOUNCED_HOSTS: [&str; 2] = ["replica-announce-ip", "cluster-announce-ip"];
 const ANNOUNCED_PORTS: [&str; 3] =
@@ -44,13 +46,5 @@ impl KnownAddresses {
     pub fn may_contain(&self, host: &str, port: u16) -> bool {
         let is_ip = |text: &str| text.parse::<IpAddr>().is_ok();
         self.ports.contains(&port) && self.hosts.iter().any(|own| is_ip(own) != is_ip(host))
-    }
-}
-
-/// Whether two strings are the same host. Names are not resolved.
-pub fn same_host(a: &str, b: &str) -> bool {
-    match (a.parse::<IpAddr>(), b.parse::<IpAddr>()) {
-        (Ok(a), Ok(b)) => a.to_canonical() == b.to_canonical(),
-        _ => a.eq_ignore_ascii_case(b),
     }
 }

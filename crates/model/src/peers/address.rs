@@ -1,0 +1,53 @@
+//! An address, as one server names another. Names are never looked up in DNS.
+
+use std::net::IpAddr;
+
+use crate::is_loopback;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Address {
+    /// As it was written. Compare it with [`same_host`].
+    pub host: String,
+    pub port: u16,
+}
+
+impl Address {
+    /// Whether it leads to the network namespace of whoever connects. On Linux, `0.0.0.0` does too.
+    pub fn is_loopback(&self) -> bool {
+        is_loopback(&self.host) || self.ip().is_some_and(|ip| ip.is_unspecified())
+    }
+
+    pub fn ip(&self) -> Option<IpAddr> {
+        self.host.parse().ok()
+    }
+
+    /// The same value for all spellings of one address.
+    pub(super) fn canonical(&self) -> Address {
+        let host = match self.ip() {
+            Some(ip) => ip.to_canonical().to_string(),
+            None => self.host.trim_end_matches('.').to_ascii_lowercase(),
+        };
+        Address { host, port: self.port }
+    }
+}
+
+/// Whether two strings are the same host name or IP address. DNS ignores case and a final dot.
+pub fn same_host(a: &str, b: &str) -> bool {
+    if a.trim_end_matches('.').eq_ignore_ascii_case(b.trim_end_matches('.')) {
+        return true;
+    }
+    // Only IPv6 has several spellings.
+    if !a.contains(':') && !b.contains(':') {
+        return false;
+    }
+    match (a.parse::<IpAddr>(), b.parse::<IpAddr>()) {
+        (Ok(a), Ok(b)) => a.to_canonical() == b.to_canonical(),
+        _ => false,
+    }
+}
+
+/// Whether this is a host name or an IP address, and not a placeholder or a URL.
+pub fn is_host(text: &str) -> bool {
+    let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    text.parse::<IpAddr>().is_ok() || (is_name && !text.is_empty())
+}

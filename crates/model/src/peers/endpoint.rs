@@ -1,0 +1,302 @@
+//! Where one server can be reached, from where, and whom it connects to.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use cachewright_diagnostic::{Span, Spanned};
+
+use super::{Address, is_host, same_host};
+use crate::runtime::{NetworkMode, Runtime};
+use crate::{NodeKind, is_loopback};
+
+/// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
+/// address of Docker's default bridge.
+const HOST_GATEWAYS: [&str; 6] = [
+    "host-gateway",
+    "host.docker.internal",
+    "gateway.docker.internal",
+    "docker.for.mac.localhost",
+    "host.containers.internal",
+    "172.17.0.1",
+];
+
+/// What the [`Resolver`](super::Resolver) knows about one server.
+#[derive(Debug, Clone)]
+pub struct Endpoint {
+    /// Its service, workload, unit or file.
+    pub declaration: Spanned<PathBuf>,
+    pub kind: NodeKind,
+    /// How many identical servers it stands for.
+    pub copies: usize,
+    /// Equal for servers whose files are used together, such as those of one Compose project.
+    pub project: usize,
+    /// The names and addresses that its platform gives it. The first one identifies its container or pod.
+    pub addresses: Vec<String>,
+    /// The entries of `bind`, without the dash that makes one optional.
+    pub bind: Vec<String>,
+    pub announced_host: Option<String>,
+    pub announced_port: Option<u16>,
+    /// Its plain port and its TLS port, if they are open. `None` if they are unknown.
+    pub ports: Option<Vec<u16>>,
+    pub replicaof: Option<Spanned<Address>>,
+    /// The primaries that it monitors, by name.
+    pub monitored: BTreeMap<String, Spanned<Address>>,
+    /// For a sentinel whose `monitor` line could not be read: its name for the primary.
+    pub unlocated_primary: Option<String>,
+    /// Set for a cluster node.
+    pub cluster: Option<ClusterKey>,
+    pub network: Network,
+    /// Whether it is known to be the only container in its network namespace.
+    pub has_own_network: bool,
+    /// Whether it is only a configuration file, whose path may then name its host.
+    is_file: bool,
+    /// (Port outside, port inside) for each published port, or port of a Service.
+    forwarded_ports: Vec<(u16, u16)>,
+    extra_hosts: Vec<(String, String)>,
+    namespace: Option<String>,
+}
+
+/// Configuration does not say which cluster a node joins. Nodes with equal keys are taken to form one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClusterKey {
+    /// What the names of its nodes have in common.
+    pub name: String,
+    /// Known for running nodes.
+    pub id: Option<String>,
+}
+
+/// Servers in the same network namespace share their ports, and reach each other on loopback.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Network {
+    /// That of a machine, but a file or a unit does not say of which one.
+    Unknown,
+    /// That of the machine that runs the containers.
+    DockerHost,
+    /// The span of the workload.
+    Pod(Span),
+    /// The span of the declaration.
+    Container(Span),
+}
+
+impl Network {
+    fn is_of_machine(self) -> bool {
+        matches!(self, Network::Unknown | Network::DockerHost)
+    }
+}
+
+/// How well an address fits a server that it leads to, from worst to best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Fit {
+    is_same_project: bool,
+    is_same_namespace: bool,
+    /// How much of the host identifies the server. 0 if it does not name the server itself.
+    name_length: usize,
+    /// A Service can select a primary and its replicas.
+    is_primary: bool,
+}
+
+impl Endpoint {
+    /// A server with what its container or unit says. The caller adds its addresses and what its settings say.
+    pub fn new(declaration: Spanned<PathBuf>, kind: NodeKind, runtime: Option<&Runtime>) -> Self {
+        let container = runtime.filter(|runtime| runtime.is_container());
+        let network = match container {
+            None => Network::Unknown,
+            Some(pod) if pod.platform.has_pods() => {
+                Network::Pod(pod.workload.map_or(declaration.span, |workload| workload.span))
+            }
+            Some(container) if container.network.is_some_and(|mode| mode.value == NetworkMode::Host) => {
+                Network::DockerHost
+            }
+            Some(_) => Network::Container(declaration.span),
+        };
+        let ports = container.iter().flat_map(|container| &container.ports).filter(|port| !port.is_udp);
+        Endpoint {
+            declaration,
+            kind,
+            copies: 1,
+            project: 0,
+            addresses: Vec::new(),
+            bind: Vec::new(),
+            announced_host: None,
+            announced_port: None,
+            ports: None,
+            replicaof: None,
+            monitored: BTreeMap::new(),
+            unlocated_primary: None,
+            cluster: None,
+            network,
+            has_own_network: container.is_some_and(|container| {
+                container.network.is_none() && !container.is_managed && !container.is_image_only
+            }),
+            is_file: runtime.is_none(),
+            forwarded_ports: ports.filter_map(|port| Some((port.published?, port.target))).collect(),
+            extra_hosts: container.map(|container| container.extra_hosts.clone()).unwrap_or_default(),
+            namespace: container.and_then(|container| container.namespace.clone()),
+        }
+    }
+
+    /// The addresses that it replicates from or monitors.
+    pub fn primaries(&self) -> impl Iterator<Item = &Spanned<Address>> {
+        self.replicaof.iter().chain(self.monitored.values())
+    }
+
+    /// The address that its input states for it: the platform's, or else one that it announces or binds.
+    pub fn own_host(&self) -> Option<&str> {
+        let stated = self.addresses.first().or(self.announced_host.as_ref());
+        stated.or_else(|| self.bind.iter().find(|address| is_routable(address))).map(String::as_str)
+    }
+
+    /// Whether its platform gives it this name or address.
+    pub fn has_address(&self, host: &str) -> bool {
+        self.addresses.iter().any(|own| same_host(own, host))
+    }
+
+    /// Whether both are containers or pods from one template.
+    pub fn is_copy_of(&self, other: &Endpoint) -> bool {
+        self.network != Network::Unknown
+            && (self.kind, self.project, &self.ports) == (other.kind, other.project, &other.ports)
+            && self.declaration == other.declaration
+    }
+
+    /// Whether they can reach each other on loopback. Two files may, unless they are for different machines.
+    pub fn may_share_loopback_with(&self, other: &Endpoint) -> bool {
+        let is_named_by =
+            |a: &Endpoint, b: &Endpoint| a.addresses.first().is_none_or(|own| b.has_address(own));
+        let is_same_place = || is_named_by(self, other) || is_named_by(other, self);
+        match (self.network, other.network) {
+            (Network::Pod(own), Network::Pod(theirs)) => own == theirs && is_same_place(),
+            // A service that joins the network of another one has that one's addresses.
+            (Network::Container(own), Network::Container(theirs)) => {
+                let may_have_joined = self.project == other.project
+                    && !self.addresses.is_empty()
+                    && !other.addresses.is_empty()
+                    && !self.has_own_network
+                    && !other.has_own_network;
+                (own == theirs || may_have_joined) && is_same_place()
+            }
+            (Network::Unknown, Network::Unknown) => match (self.machine(), other.machine()) {
+                (Some(own), Some(theirs)) => same_host(own, theirs),
+                _ => true,
+            },
+            (own, theirs) => own.is_of_machine() && theirs.is_of_machine(),
+        }
+    }
+
+    /// Whether a connection between them is known not to use loopback.
+    pub fn is_remote_from(&self, other: &Endpoint) -> bool {
+        // `network_mode` can also name a container that we cannot identify.
+        let may_join =
+            |server: &Endpoint| matches!(server.network, Network::Container(_)) && !server.has_own_network;
+        !(self.may_share_loopback_with(other) || may_join(self) && may_join(other))
+    }
+
+    fn machine(&self) -> Option<&str> {
+        self.own_host().filter(|host| is_host(host) && !is_loopback(host))
+    }
+
+    fn listens_on(&self, port: u16) -> bool {
+        self.ports.as_ref().is_none_or(|ports| ports.contains(&port))
+    }
+
+    fn is_forwarded_from(&self, port: u16) -> bool {
+        self.forwarded_ports.iter().any(|(outside, inside)| *outside == port && self.listens_on(*inside))
+    }
+
+    /// Whether this port of the machine that runs the containers leads to it.
+    fn has_machine_port(&self, port: u16) -> bool {
+        match self.network {
+            Network::Unknown | Network::DockerHost => self.listens_on(port),
+            Network::Container(_) => self.is_forwarded_from(port),
+            Network::Pod(_) => false,
+        }
+    }
+
+    /// `None` unless `client` reaches this server at the address.
+    pub(super) fn fit(&self, client: &Endpoint, address: &Address) -> Option<Fit> {
+        let (address, port) = (client.after_extra_hosts(address), address.port);
+        // Between two files, nothing shows that one of them is in a container.
+        let is_gateway = (self.network, client.network) != (Network::Unknown, Network::Unknown)
+            && HOST_GATEWAYS.iter().any(|gateway| same_host(gateway, &address.host));
+        let name_length = if address.is_loopback() {
+            let is_reached = if self.may_share_loopback_with(client) {
+                self.listens_on(port)
+            } else {
+                client.network.is_of_machine() && !self.network.is_of_machine() && self.has_machine_port(port)
+            };
+            // Servers on one machine can use the same port at different loopback addresses.
+            let is_exact = self.addresses.iter().chain(&self.bind).any(|own| same_host(own, &address.host));
+            is_reached.then_some(usize::from(is_exact))?
+        } else if is_gateway && self.has_machine_port(port) {
+            0
+        } else {
+            // A container's own name leads past its published ports, but a Service forwards.
+            let is_direct = matches!(self.network, Network::Container(_)) && self.has_address(&address.host);
+            let is_forwarded = self.is_forwarded_from(port) || self.announced_port == Some(port);
+            if !self.listens_on(port) && (is_direct || !is_forwarded) {
+                return None;
+            }
+            self.name_length(client, &address.host)?
+        };
+        Some(Fit {
+            is_same_project: self.project == client.project,
+            is_same_namespace: self.namespace == client.namespace,
+            name_length,
+            is_primary: self.replicaof.is_none(),
+        })
+    }
+
+    /// Whether `client` means this server's container or machine by the host of an address, whatever the port.
+    pub(super) fn is_on_host(&self, client: &Endpoint, address: &Address) -> bool {
+        let address = client.after_extra_hosts(address);
+        if address.is_loopback() {
+            self.may_share_loopback_with(client)
+        } else {
+            self.name_length(client, &address.host).is_some()
+        }
+    }
+
+    /// A container's `/etc/hosts` comes before DNS.
+    fn after_extra_hosts(&self, address: &Address) -> Address {
+        let entry = self.extra_hosts.iter().find(|(name, _)| same_host(name, &address.host));
+        Address { host: entry.map_or(&address.host, |(_, target)| target).clone(), port: address.port }
+    }
+
+    /// The length of the longest of its names that `host` is, as `client` sees it.
+    fn name_length(&self, client: &Endpoint, host: &str) -> Option<usize> {
+        // Manifests often leave the namespace and the cluster's domain open.
+        let is_qualified = |name: &str| {
+            matches!(self.network, Network::Pod(_))
+                && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
+        };
+        // Each Compose project has a network and a DNS of its own.
+        let is_private = matches!(self.network, Network::Container(_)) && self.project != client.project;
+        let given = if is_private { &[][..] } else { &self.addresses[..] };
+        let names = given.iter().chain(&self.announced_host).chain(&self.bind);
+        let longest = names.filter(|name| same_host(name, host) || is_qualified(name)).map(String::len).max();
+        let path = &self.declaration.value;
+        let is_in_path = || path.iter().chain(path.file_stem()).any(|part| part.eq_ignore_ascii_case(host));
+        longest.or_else(|| (self.is_file && is_in_path()).then_some(0))
+    }
+
+    /// Whether it could be at an address that its input does not state: its machine's, or one that Docker assigns.
+    pub(super) fn may_be_at(&self, address: &Address, is_monitored: bool) -> bool {
+        let is_ip = |host: &str| host.parse::<IpAddr>().is_ok();
+        if self.own_host().is_none() {
+            return self.listens_on(address.port);
+        }
+        // A container would be known by any other name.
+        if self.network == Network::Unknown || (is_host(&address.host) && !is_ip(&address.host)) {
+            return false;
+        }
+        // Sentinels write the assigned address into their files.
+        let may_be_assigned = is_monitored
+            && matches!(self.network, Network::Container(_))
+            && !self.addresses.iter().any(|own| is_ip(own));
+        self.has_machine_port(address.port) || (may_be_assigned && self.listens_on(address.port))
+    }
+}
+
+fn is_routable(address: &str) -> bool {
+    address.parse::<IpAddr>().is_ok_and(|ip| !ip.is_loopback() && !ip.is_unspecified())
+}

@@ -1,0 +1,262 @@
+//! Decides which server an address means, and which servers form a set. `check` and `import` both ask here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Address, Endpoint, Network, is_host};
+use crate::NodeKind;
+
+/// The smallest cluster that `redis-cli --cluster create` accepts.
+const MIN_SHARDS: usize = 3;
+
+/// Servers are identified by their index in the list that it was made from.
+#[derive(Debug, Clone, Default)]
+pub struct Resolver {
+    endpoints: Vec<Endpoint>,
+    /// The primaries that are taken to be at an address which no input gives them, by canonical address.
+    assumed_addresses: BTreeMap<Address, usize>,
+    /// Whether it also makes the links that are only likely.
+    assumes: bool,
+}
+
+/// Where a chain of replicas ends.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Primary {
+    Known(usize),
+    /// It is not among the inputs.
+    Unseen(Address),
+}
+
+/// A primary with its replicas and sentinels. A standalone server is a set of its own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicaSet {
+    pub primary: Primary,
+    pub replicas: Vec<usize>,
+    /// Each with its name for the primary.
+    pub sentinels: Vec<(usize, String)>,
+}
+
+impl ReplicaSet {
+    /// `None` if it is not among the inputs.
+    pub fn known_primary(&self) -> Option<usize> {
+        match self.primary {
+            Primary::Known(index) => Some(index),
+            Primary::Unseen(_) => None,
+        }
+    }
+
+    /// The primary first.
+    pub fn servers(&self) -> impl Iterator<Item = usize> + Clone {
+        self.known_primary().into_iter().chain(self.replicas.iter().copied())
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Cluster {
+    /// What the names of its nodes have in common. `None` if they have nothing.
+    pub name: Option<String>,
+    pub nodes: Vec<usize>,
+}
+
+impl Resolver {
+    /// Makes only the links that the inputs show.
+    pub fn new(endpoints: Vec<Endpoint>) -> Self {
+        Resolver { endpoints, ..Resolver::default() }
+    }
+
+    /// Also makes the links that are likely:
+    ///
+    /// - A primary's file rarely states its address. If only one server fits an address, it is at that address.
+    /// - Pods with a sentinel beside the server get their roles at run time. The first pod is the primary, and the
+    ///   sentinels monitor it.
+    /// - A sentinel whose address is a placeholder monitors the primary that others know by the same name.
+    #[must_use]
+    pub fn with_assumptions(mut self) -> Self {
+        // By port: the addresses at which there is no server, and whether a sentinel monitors one of them.
+        let mut unmatched: BTreeMap<u16, (BTreeSet<Address>, bool)> = BTreeMap::new();
+        for client in &self.endpoints {
+            for address in client.primaries() {
+                if !address.is_loopback() && self.best_fits(client, address).is_empty() {
+                    let (addresses, is_monitored) = unmatched.entry(address.port).or_default();
+                    addresses.insert(address.canonical());
+                    *is_monitored |= client.kind == NodeKind::Sentinel;
+                }
+            }
+        }
+        for (mut addresses, is_monitored) in unmatched.into_values() {
+            // With several addresses for one port, we cannot know which one belongs to which server.
+            let (Some(address), None) = (addresses.pop_first(), addresses.first()) else { continue };
+            let candidates: Vec<usize> = self
+                .servers()
+                .filter(|(_, server)| server.replicaof.is_none() && server.may_be_at(&address, is_monitored))
+                .map(|(index, _)| index)
+                .collect();
+            if let [only] = candidates[..] {
+                self.assumed_addresses.insert(address, only);
+            }
+        }
+        Resolver { assumes: true, ..self }
+    }
+
+    /// The primaries that [`Self::with_assumptions`] has placed at an address.
+    pub fn assumed_addresses(&self) -> impl Iterator<Item = (usize, &Address)> {
+        self.assumed_addresses.iter().map(|(address, index)| (*index, address))
+    }
+
+    /// The Redis and Valkey servers.
+    fn servers(&self) -> impl Iterator<Item = (usize, &Endpoint)> {
+        self.endpoints.iter().enumerate().filter(|(_, endpoint)| endpoint.kind == NodeKind::Server)
+    }
+
+    /// The Redis or Valkey servers that `client` means by the host of an address, on any port.
+    pub fn on_host(&self, client: &Endpoint, address: &Address) -> Vec<usize> {
+        self.servers()
+            .filter(|(_, server)| server.is_on_host(client, address))
+            .map(|(index, _)| index)
+            .collect()
+    }
+
+    /// The Redis or Valkey server that `client` reaches at an address. `None` if there is none, or if it could be one of
+    /// several. Of the copies of one container, it is the first.
+    pub fn resolve(&self, client: &Endpoint, address: &Address) -> Option<usize> {
+        let fits = self.best_fits(client, address);
+        let Some((first, others)) = fits.split_first() else {
+            return self.assumed_addresses.get(&address.canonical()).copied();
+        };
+        others
+            .iter()
+            .all(|other| self.endpoints[*other].is_copy_of(&self.endpoints[*first]))
+            .then_some(*first)
+    }
+
+    fn best_fits(&self, client: &Endpoint, address: &Address) -> Vec<usize> {
+        let fits: Vec<_> = self
+            .servers()
+            .filter_map(|(index, server)| Some((index, server.fit(client, address)?)))
+            .collect();
+        let best = fits.iter().map(|(_, fit)| *fit).max();
+        fits.into_iter().filter(|(_, fit)| Some(*fit) == best).map(|(index, _)| index).collect()
+    }
+
+    /// Every Redis and Valkey server is in exactly one set, and a sentinel in one for each primary. Sets whose primary is
+    /// known come first, in its order.
+    pub fn sets(&self) -> Vec<ReplicaSet> {
+        let upstreams: Vec<_> = (0..self.endpoints.len()).map(|index| self.upstream(index)).collect();
+        let mut sets = BTreeMap::new();
+        for (index, _) in self.servers() {
+            let set = set_of(&mut sets, root(&upstreams, index));
+            if set.primary != Primary::Known(index) {
+                set.replicas.push(index);
+            }
+        }
+        let mut unresolved = Vec::new();
+        for (index, sentinel) in self.endpoints.iter().enumerate() {
+            let located = sentinel.monitored.iter().map(|(name, address)| (name, Some(&address.value)));
+            for (name, address) in located.chain(sentinel.unlocated_primary.iter().map(|name| (name, None))) {
+                let server = address.and_then(|address| self.resolve(sentinel, address));
+                let primary = match (server.or_else(|| self.assumed_neighbor(sentinel)), address) {
+                    (Some(server), _) => root(&upstreams, server),
+                    (None, Some(address)) if address.is_loopback() || !is_host(&address.host) => {
+                        unresolved.push((index, name, address));
+                        continue;
+                    }
+                    (None, Some(address)) => Primary::Unseen(address.canonical()),
+                    (None, None) => continue,
+                };
+                set_of(&mut sets, primary).sentinels.push((index, name.clone()));
+            }
+        }
+        for (index, name, address) in unresolved {
+            let has_name = |set: &&ReplicaSet| set.sentinels.iter().any(|(_, other)| other == name);
+            let primary = match sets.values().find(has_name) {
+                Some(set) if self.assumes && !address.is_loopback() => set.primary.clone(),
+                _ => Primary::Unseen(address.canonical()),
+            };
+            set_of(&mut sets, primary).sentinels.push((index, name.clone()));
+        }
+        sets.into_values().collect()
+    }
+
+    /// The server that this one replicates from.
+    fn upstream(&self, index: usize) -> Option<Primary> {
+        let server = &self.endpoints[index];
+        let declared = server.replicaof.as_ref().and_then(|address| self.resolve(server, address));
+        if let Some(other) = declared.filter(|other| *other != index) {
+            return Some(Primary::Known(other));
+        }
+        if self.assumes && self.in_pod_of(server, NodeKind::Sentinel).is_some() {
+            return self.endpoints.iter().position(|first| first.is_copy_of(server)).map(Primary::Known);
+        }
+        // A container that names itself has no primary. A Service or a file may also mean one that we do not see.
+        if declared.is_some() && matches!(server.network, Network::Container(_)) {
+            return None;
+        }
+        server.replicaof.as_ref().map(|address| Primary::Unseen(address.canonical()))
+    }
+
+    /// A sentinel with one primary probably monitors the server in its own pod.
+    fn assumed_neighbor(&self, sentinel: &Endpoint) -> Option<usize> {
+        if !self.assumes || sentinel.monitored.len() > 1 {
+            return None;
+        }
+        self.in_pod_of(sentinel, NodeKind::Server)
+    }
+
+    fn in_pod_of(&self, member: &Endpoint, kind: NodeKind) -> Option<usize> {
+        if !matches!(member.network, Network::Pod(_)) {
+            return None;
+        }
+        self.endpoints.iter().position(|other| other.kind == kind && other.may_share_loopback_with(member))
+    }
+
+    /// A node is in none if too few others are among the inputs.
+    pub fn clusters(&self) -> Vec<Cluster> {
+        let mut projects: BTreeMap<usize, BTreeMap<_, Vec<usize>>> = BTreeMap::new();
+        for (index, node) in self.servers() {
+            if let Some(key) = &node.cluster {
+                // Units and files are read one by one, but still belong together.
+                let project = if node.network == Network::Unknown { usize::MAX } else { node.project };
+                projects.entry(project).or_default().entry(key).or_default().push(index);
+            }
+        }
+        let size = |nodes: &[usize]| nodes.iter().map(|index| self.endpoints[*index].copies).sum::<usize>();
+        let mut all = Vec::new();
+        for by_key in projects.into_values() {
+            let (mut clusters, mut others) = (Vec::new(), Vec::new());
+            for (key, nodes) in by_key {
+                if size(&nodes) >= MIN_SHARDS {
+                    clusters.push(Cluster { name: Some(key.name.clone()), nodes });
+                } else if key.id.is_none() {
+                    others.extend(nodes);
+                }
+            }
+            // Too few nodes for a cluster of their own: they form one together, or belong to the only other cluster.
+            if size(&others) >= MIN_SHARDS {
+                clusters.push(Cluster { name: None, nodes: others });
+            } else if let [only] = clusters.as_mut_slice() {
+                only.nodes.extend(others);
+            }
+            all.extend(clusters);
+        }
+        all
+    }
+}
+
+fn set_of(sets: &mut BTreeMap<Primary, ReplicaSet>, primary: Primary) -> &mut ReplicaSet {
+    sets.entry(primary.clone()).or_insert(ReplicaSet { primary, replicas: Vec::new(), sentinels: Vec::new() })
+}
+
+/// Of servers that replicate from each other in a circle, the first counts as the primary.
+fn root(upstreams: &[Option<Primary>], start: usize) -> Primary {
+    let (mut chain, mut index) = (Vec::new(), start);
+    loop {
+        if let Some(position) = chain.iter().position(|earlier| *earlier == index) {
+            return Primary::Known(chain[position..].iter().copied().fold(index, usize::min));
+        }
+        chain.push(index);
+        match &upstreams[index] {
+            Some(Primary::Known(next)) => index = *next,
+            Some(unseen) => return unseen.clone(),
+            None => return Primary::Known(index),
+        }
+    }
+}

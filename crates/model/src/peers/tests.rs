@@ -1,0 +1,57 @@
+use cachewright_diagnostic::{Span, Spanned};
+
+use super::*;
+use crate::NodeKind;
+
+fn address(host: &str, port: u16) -> Spanned<Address> {
+    Spanned::new(Address { host: host.to_owned(), port }, Span::default())
+}
+
+/// A configuration file.
+fn file(path: &str, bind: &str, port: u16, primary: Option<(&str, u16)>) -> Endpoint {
+    let mut endpoint = Endpoint::new(Spanned::new(path.into(), Span::default()), NodeKind::Server, None);
+    endpoint.bind = bind.split_whitespace().map(str::to_owned).collect();
+    endpoint.ports = Some(vec![port]);
+    endpoint.replicaof = primary.map(|(host, port)| address(host, port));
+    endpoint
+}
+
+fn servers(resolver: &Resolver) -> Vec<Vec<usize>> {
+    resolver.sets().iter().map(|set| set.servers().collect()).collect()
+}
+
+#[test]
+fn spellings_of_one_host_are_the_same() {
+    assert!(
+        same_host("MAIN.", "main") && same_host("::ffff:10.0.0.1", "10.0.0.1") && same_host("0::1", "::1")
+    );
+    assert!(!same_host("main", "main.shop") && !same_host("::1", "127.0.0.1"));
+}
+
+#[test]
+fn loopback_does_not_lead_to_another_machine() {
+    for (bind, expected) in [("10.0.0.1", Some(0)), ("", Some(0)), ("10.0.0.2", None)] {
+        let (primary, client) =
+            (file("a.conf", "10.0.0.1 127.0.0.1", 6379, None), file("b.conf", bind, 7000, None));
+        assert_eq!(
+            Resolver::new(vec![primary]).resolve(&client, &address("localhost", 6379)),
+            expected,
+            "{bind}"
+        );
+    }
+}
+
+#[test]
+fn an_address_is_only_assumed_if_one_server_fits() {
+    let mut files = vec![file("a.conf", "", 6379, None), file("b.conf", "", 6379, Some(("10.0.0.1", 6379)))];
+    assert_eq!(servers(&Resolver::new(files.clone())), [[0], [1]]);
+    assert_eq!(servers(&Resolver::new(files.clone()).with_assumptions()), [[0, 1]]);
+    files.push(file("c.conf", "", 6379, None));
+    assert_eq!(servers(&Resolver::new(files).with_assumptions()), [[0], [2], [1]]);
+}
+
+#[test]
+fn a_circle_of_replicas_is_one_set() {
+    let replica = |port, primary| file("a.conf", "", port, Some(("127.0.0.1", primary)));
+    assert_eq!(servers(&Resolver::new(vec![replica(1, 3), replica(2, 3), replica(3, 2)])), [[1, 0, 2]]);
+}

@@ -1,0 +1,3 @@
+services:
+  cache:
+    command: --maxmemory 2gb

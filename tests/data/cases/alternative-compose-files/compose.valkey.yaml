@@ -1,0 +1,3 @@
+services:
+  cache:
+    image: valkey/valkey:8.1

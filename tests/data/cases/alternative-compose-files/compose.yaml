@@ -1,0 +1,4 @@
+services:
+  cache:
+    image: redis:8.2
+    command: --maxmemory 100mb
