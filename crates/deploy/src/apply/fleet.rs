@@ -200,7 +200,7 @@ impl<'a> Fleet<'a> {
     }
 
     pub(super) fn host_error(&self, node: &DeclaredNode<'_>, error: &HostError) -> Error {
-        let problem = vec![self.problem(node, error.to_string())];
+        let problem = vec![self.problem(node, self.redact(&error.to_string()))];
         if matches!(error, HostError::Failed(_)) {
             Error::NotReady(problem)
         } else {
@@ -208,7 +208,7 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    /// Removes all known secrets from what a server or host has printed.
+    /// Removes all known secrets from what a server or host has printed. That text has no marks, so it is searched.
     pub fn redact(&self, text: &str) -> String {
         let secrets =
             self.nodes.iter().flat_map(|node| node.secrets.wanted.values().chain(node.secrets.previous()));

@@ -15,6 +15,7 @@ mod switchover;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use self::execute::StepError;
 pub use self::fleet::Fleet;
 use crate::change::Risk;
 use crate::plan::{self, Condition, Goal, Operation, Problem, Step, Unmet};
@@ -244,7 +245,9 @@ impl<'r, 'a> Run<'r, 'a> {
 
         if let Err(error) = result {
             if attempts + 1 == max_attempts {
-                return Err(failed(self.fleet.redact(&error.to_string())));
+                let is_echo = matches!(error, StepError::Host(_) | StepError::Server(_));
+                let reason = error.to_string();
+                return Err(failed(if is_echo { self.fleet.redact(&reason) } else { reason }));
             }
             // The next plan has the step again if it is still needed.
             std::thread::sleep(RETRY_DELAY);
