@@ -121,7 +121,7 @@ fn print_report(report: &DiffReport<'_>, args: &ChangesArgs, output: &mut Output
         DiffFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
-    if report.diff.summary().partly_compared > 0 {
+    if report.diff.is_partial() {
         Exit::Unchecked
     } else if report.diff.is_empty() {
         Exit::Clean

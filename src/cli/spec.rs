@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cachewright_deploy::local::{LocalFleet, compile};
+use cachewright_deploy::local::{Binaries, Deviation, LocalFleet, compile};
 use cachewright_diagnostic::Rule;
 use cachewright_lint::Compiled;
 use cachewright_lint::silence::allow_lints;
@@ -31,6 +31,8 @@ pub(super) struct LoadedSpec {
     pub(super) compiled: Compiled,
     /// Set if the model was rewritten for this machine.
     pub(super) local: Option<LocalFleet>,
+    /// What the rewrite has changed.
+    pub(super) deviations: Vec<Deviation>,
     input: Input,
 }
 
@@ -72,7 +74,7 @@ impl LoadedSpec {
             Strictness::AllowLints => false,
         };
         if !is_refused && let Some(model) = compiled.take_checked_model() {
-            return Ok(LoadedSpec { model, compiled, local: None, input });
+            return Ok(LoadedSpec { model, compiled, local: None, deviations: Vec::new(), input });
         }
         output.print_diagnostics(&compiled);
         if !compiled.unreadable {
@@ -83,8 +85,15 @@ impl LoadedSpec {
 
     pub(super) fn into_local(self, output: &mut Output) -> Result<Self, Exit> {
         let fleet = LocalFleet::new(&self.model.name).map_err(|error| output.usage_error(&error))?;
-        let spec = compile::compile(&self.input, &self.model, &fleet, today())
-            .map_err(|error| output.usage_error(&error))?;
+        let spec = compile::compile(
+            &self.input,
+            &self.model,
+            &self.compiled.diagnostics,
+            &fleet,
+            &Binaries::find(),
+            today(),
+        )
+        .map_err(|error| output.usage_error(&error))?;
         let mut notes: Vec<_> = spec.notes.iter().collect();
         notes.dedup_by_key(|note| (note.found, note.wanted));
         for note in notes {
@@ -97,6 +106,7 @@ impl LoadedSpec {
         }
         Ok(LoadedSpec {
             local: Some(fleet),
+            deviations: spec.deviations,
             ..Self::new(self.input, spec.compiled, Strictness::AllowLints, output)?
         })
     }

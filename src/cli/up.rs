@@ -48,6 +48,7 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
         }
         let path = Some(args.spec.as_path()).filter(|path| path.as_os_str() != DEFAULT_SPEC);
         output.print(report::how_to_connect(&spec.model, fleet, path));
+        output.print(report::differences(&spec.deviations, output.human_options()));
     }
     exit
 }

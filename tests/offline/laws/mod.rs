@@ -7,6 +7,8 @@ mod coverage;
 mod inputs;
 mod same_edit;
 mod secrets;
+mod summaries;
+mod up;
 
 use self::inputs::Input;
 

@@ -203,6 +203,23 @@ pub enum Risk {
     Unchecked,
 }
 
+impl Risk {
+    /// The most harmful of some risks. What cannot be undone outweighs what ends when the change is reverted.
+    pub fn worst(risks: impl IntoIterator<Item = Risk>) -> Option<Risk> {
+        risks.into_iter().min_by_key(|risk| match risk {
+            Risk::DataLoss => 0,
+            Risk::Irreversible => 1,
+            Risk::Exposure => 2,
+            Risk::Eviction => 3,
+            Risk::Removal => 4,
+            Risk::Lockout => 5,
+            Risk::Downtime => 6,
+            Risk::Takeover => 7,
+            Risk::Unchecked => 8,
+        })
+    }
+}
+
 /// What can go wrong with a change. It is the same on every platform, and whether the change is made by a command or
 /// by a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,9 +10,10 @@ mod platforms;
 pub mod report;
 mod runtime;
 pub mod sides;
+mod summary;
 mod upgrade;
 
-use cachewright_diagnostic::{Diagnostics, Level, Sources, builtin};
+use cachewright_diagnostic::{Diagnostics, Sources, builtin};
 use cachewright_model::{
     AnyNode, Checked, ConfigValue, Model, NoSecrets, ServerConfig, compare, is_reported,
 };
@@ -21,7 +22,7 @@ use cachewright_servers::catalog::Target;
 
 pub use self::existing::ImportedSide;
 pub(crate) use self::existing::diff_existing;
-use crate::change::{Change, ChangeClass, ComparedValue, Risk, Subject, config, order};
+use crate::change::{Change, ChangeClass, Subject, config, order};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -62,80 +63,15 @@ pub struct NodeDiff<'m> {
     pub reported: Vec<Change>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct DiffSummary {
-    /// Errors that `check` finds only in the new spec.
-    pub errors: usize,
-    /// Servers and files that could not be read in full, and may change in other ways.
-    pub partly_compared: usize,
-    /// Nodes that only need commands.
-    pub changed_at_runtime: usize,
-    /// Nodes that only get new files, and keep running as they are.
-    pub files_only: usize,
-    /// Nodes that need a restart.
-    pub restarted: usize,
-    /// Nodes whose new version cannot load their data.
-    pub needs_migration: usize,
-    pub added: usize,
-    pub removed: usize,
-    /// Deployments that start anew, without their data.
-    pub replaced: usize,
-    /// Other deployments on managed services that change, and volumes.
-    pub changed_deployments: usize,
-    /// Slots of clusters that move to another shard.
-    pub moved_slots: usize,
-    /// Keyspaces that are new, changed or removed.
-    pub changed_keyspaces: usize,
-    /// Write-behind queues that must be empty before the change.
-    pub queues_to_drain: usize,
-}
-
 impl Diff<'_> {
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
     }
 
-    pub fn summary(&self) -> DiffSummary {
-        let mut summary = DiffSummary::default();
-        let cannot_load =
-            |change: &Change| change.subject == Subject::Version && change.risk() == Some(Risk::DataLoss);
-        for node in &self.nodes {
-            let count = match node.changes.as_slice() {
-                [Change { subject: Subject::Server, live: ComparedValue::Absent, .. }] => &mut summary.added,
-                [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => {
-                    &mut summary.removed
-                }
-                changes if changes.iter().any(cannot_load) => &mut summary.needs_migration,
-                changes if changes.iter().any(Change::needs_restart) => &mut summary.restarted,
-                changes if changes.iter().any(|change| change.action.is_some()) => {
-                    &mut summary.changed_at_runtime
-                }
-                _ => &mut summary.files_only,
-            };
-            *count += 1;
-        }
-        let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
-        summary.partly_compared =
-            diagnostics.clone().filter(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED).count();
-        summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
-        summary.moved_slots = self.moved_slots;
-        (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&self.deployments);
-        for changes in self.deployments.chunk_by(|a, b| a.0 == b.0) {
-            let has = |is_it: fn(&Subject) -> bool| {
-                changes.iter().any(|(_, change)| change.action.is_some() && is_it(&change.subject))
-            };
-            if has(|subject| *subject == Subject::Replacement) {
-                summary.replaced += 1;
-            } else if has(|subject| {
-                matches!(
-                    subject,
-                    Subject::Runtime(_) | Subject::Setting(_) | Subject::Module(_) | Subject::User(_)
-                )
-            }) {
-                summary.changed_deployments += 1;
-            }
-        }
-        summary
+    /// Whether a server or file could not be read in full, and may change in other ways.
+    pub fn is_partial(&self) -> bool {
+        let mut diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        diagnostics.any(|diagnostic| diagnostic.rule == builtin::PARTLY_CHECKED)
     }
 }
 

@@ -11,7 +11,8 @@ use crate::apply::node::parse_version;
 /// Directories to search before `PATH`. Each may also hold installations, as `DIR/NAME/bin`.
 const SERVERS_VARIABLE: &str = "CACHEWRIGHT_SERVERS";
 
-pub struct Binaries(Vec<(Release, PathBuf)>);
+/// The release and the path of each server.
+pub struct Binaries(pub Vec<(Release, PathBuf)>);
 
 /// A group whose declared version is not installed.
 #[derive(Debug, Clone)]

@@ -6,22 +6,26 @@ use cachewright_model::spec::{Date, Layers};
 use cachewright_model::{Model, spec};
 use cachewright_scan::input::Input;
 
-use crate::local::{Binaries, LocalError, LocalFleet, VersionNote};
+use super::deviation::deviations;
+use crate::local::{Binaries, Deviation, LocalError, LocalFleet, VersionNote};
 
 pub struct LocalSpec {
     pub compiled: Compiled,
     /// The groups that run another version than they declare.
     pub notes: Vec<VersionNote>,
+    /// The other differences from production.
+    pub deviations: Vec<Deviation>,
 }
 
-/// `model` is what `input` compiles to. Fails if a kind of server is not installed.
+/// `model` and `findings` are what `input` compiles to. Fails if a kind of server is not installed.
 pub fn compile(
     input: &Input,
     model: &Model,
+    findings: &Diagnostics,
     fleet: &LocalFleet,
+    binaries: &Binaries,
     today: Date,
 ) -> Result<LocalSpec, LocalError> {
-    let binaries = Binaries::find();
     let notes = binaries.differences(model);
     let missing: Vec<_> = notes.iter().filter(|note| note.found.is_none()).cloned().collect();
     if !missing.is_empty() {
@@ -30,6 +34,10 @@ pub fn compile(
     fleet.check_addresses(model)?;
     let mut diagnostics = Diagnostics::default();
     let mut layers: Layers = spec::load(input.name(), &input.reader, &mut diagnostics);
-    fleet.rewrite(&mut layers.root, model, &binaries)?;
-    Ok(LocalSpec { compiled: compile_layers(layers, diagnostics, Some(&input.reader), today, |_| ()), notes })
+    fleet.rewrite(&mut layers.root, model, binaries)?;
+    let compiled = compile_layers(layers, diagnostics, Some(&input.reader), today, |_| ());
+    // Without a model, the diagnostics say why nothing can start.
+    let deviations =
+        compiled.model.as_ref().map(|local| deviations(model, findings, local)).unwrap_or_default();
+    Ok(LocalSpec { compiled, notes, deviations })
 }

@@ -3,6 +3,7 @@
 mod binaries;
 pub mod compile;
 mod credentials;
+mod deviation;
 mod error;
 pub mod report;
 mod rewrite;
@@ -15,7 +16,9 @@ use cachewright_model::spec;
 use cachewright_render::{Artifact, PYTHON_DIR};
 use cachewright_scan::files::write_atomic;
 
-pub(crate) use self::binaries::{Binaries, VersionNote};
+pub use self::binaries::Binaries;
+pub(crate) use self::binaries::VersionNote;
+pub use self::deviation::Deviation;
 pub use self::error::LocalError;
 use crate::apply::Error;
 use crate::apply::host::process::ProcessHost;

@@ -3,12 +3,28 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use anstyle::Style;
+use cachewright_diagnostic::output::HumanOptions;
+use cachewright_diagnostic::output::terminal::TerminalText;
 use cachewright_live::declared_address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, User, identifier};
 use cachewright_render::client_binary;
 
-use crate::local::LocalFleet;
+use crate::local::{Deviation, LocalFleet};
+
+/// What a rehearsal on this machine cannot show.
+pub fn differences(deviations: &[Deviation], options: HumanOptions) -> String {
+    let mut page = TerminalText::new(options);
+    page.line("");
+    page.line("This differs from production:");
+    let always = "all servers listen on loopback, run as your user, and have their own paths, passwords and certificates";
+    page.paragraph("  - ", always, Style::new());
+    for deviation in deviations {
+        page.paragraph("  - ", &deviation.to_string(), Style::new());
+    }
+    page.text
+}
 
 /// `model` is the rewritten one, whose paths need no quotes. `spec` is `None` for the default spec.
 pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Path>) -> String {
@@ -24,7 +40,7 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: Option<&Path>) ->
     text.extend(python_command(model, &nodes, fleet));
     let _ = write!(
         text,
-        "\nMemory limits above 32 MB are scaled down here.\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down{}` deletes everything.\n",
+        "\nPasswords, logs and data are in {}.\nAdd `--local` to apply, failover, drift or analyze. `cachewright down{}` deletes everything.\n",
         fleet.dir.display(),
         spec.map(|path| format!(" {}", path.display())).unwrap_or_default()
     );

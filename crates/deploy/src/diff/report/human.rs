@@ -54,5 +54,5 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
         HumanOptions { color, ..HumanOptions::default() },
     );
     let style = if report.diff.is_empty() { GREEN } else { RED };
-    out + &paint(style, &summary(report.diff.summary())) + "\n"
+    out + &paint(style, &summary(report.summary())) + "\n"
 }

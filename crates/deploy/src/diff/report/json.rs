@@ -12,7 +12,7 @@ const FORMAT: &str = "cachewright.diff";
 const VERSION: u32 = 1;
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
-    let summary = report.diff.summary();
+    let summary = report.summary();
     let messages = upgrade_messages(report.diff);
     let diagnostics = messages
         .iter()
@@ -51,6 +51,8 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             deployments: summary.changed_deployments,
             keyspaces: summary.changed_keyspaces,
             queues: summary.queues_to_drain,
+            manual: summary.manual_steps,
+            risk: summary.worst_risk.map(|risk| risk.to_string()),
         },
     })
 }
@@ -160,4 +162,6 @@ struct DiffSummaryJson {
     deployments: usize,
     keyspaces: usize,
     queues: usize,
+    manual: usize,
+    risk: Option<String>,
 }

@@ -8,7 +8,7 @@ use super::{DiffReport, sections, summary};
 use crate::change::wording;
 
 pub(super) fn render(report: &DiffReport<'_>) -> String {
-    let mut out = format!("**{}**\n", summary(report.diff.summary()));
+    let mut out = format!("**{}**\n", summary(report.summary()));
     // Writing to a String cannot fail.
     for (name, section) in sections(report) {
         let _ = write!(out, "\n### {}\n", text(&name));

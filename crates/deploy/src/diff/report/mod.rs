@@ -18,7 +18,8 @@ use cachewright_model::{Model, sentinels_dir};
 
 use crate::change::Change;
 use crate::change::grouping::{node_indexes_by_deployment, shared_changes};
-use crate::diff::{Diff, DiffSummary, UpgradeDiagnostics};
+use crate::diff::summary::DiffSummary;
+use crate::diff::{Diff, UpgradeDiagnostics};
 use crate::plan::Step;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -49,6 +50,12 @@ pub struct DiffReport<'a> {
     pub default_span: Span,
 }
 
+impl DiffReport<'_> {
+    fn summary(&self) -> DiffSummary {
+        DiffSummary::new(self.diff, self.steps, self.model)
+    }
+}
+
 pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
     match format {
         DiffFormat::Human => human::render(report, color),
@@ -57,7 +64,7 @@ pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String 
         DiffFormat::Junit => diagnostics::render(report, CiFormat::Junit),
         DiffFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
         DiffFormat::Github => {
-            diagnostics::render(report, CiFormat::Github) + &summary(report.diff.summary()) + "\n"
+            diagnostics::render(report, CiFormat::Github) + &summary(report.summary()) + "\n"
         }
     }
 }
@@ -143,6 +150,7 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
 fn summary(summary: DiffSummary) -> String {
     let DiffSummary {
         errors,
+        manual_steps,
         partly_compared,
         changed_at_runtime: live,
         files_only: files,
@@ -155,9 +163,11 @@ fn summary(summary: DiffSummary) -> String {
         moved_slots: slots,
         changed_keyspaces,
         queues_to_drain,
+        worst_risk,
     } = summary;
     let parts = [
         (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (manual_steps, format!("{} first", pluralize(manual_steps, "manual step"))),
         (queues_to_drain, format!("{} to drain first", pluralize(queues_to_drain, "queue"))),
         (replaced, format!("{} replaced, which loses data", pluralize(replaced, "deployment"))),
         (changed_deployments, format!("{} changed", pluralize(changed_deployments, "deployment"))),
@@ -173,5 +183,9 @@ fn summary(summary: DiffSummary) -> String {
     ];
     let parts: Vec<String> =
         parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();
-    if parts.is_empty() { "no server changes".to_owned() } else { parts.join(", ") }
+    let work = if parts.is_empty() { "no server changes".to_owned() } else { parts.join(", ") };
+    match worst_risk {
+        Some(risk) => format!("{work}; worst risk: {risk}"),
+        None => work,
+    }
 }

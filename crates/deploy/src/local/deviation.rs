@@ -1,0 +1,112 @@
+//! Finds how the fleet of `up` differs from its spec, so that nobody relies on what only works on this machine.
+//!
+//! It compares the two models, and does not ask `rewrite`. So a new kind of rewrite is reported without a change here.
+
+use std::collections::BTreeSet;
+
+use cachewright_diagnostic::{Diagnostics, Level, pluralize};
+use cachewright_model::spec::Platform;
+use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{Deployment, Model, Origin, Setting, Settings, Topology};
+
+/// What `drift` must be allowed to run.
+const DRIFT_COMMANDS: [(&str, Option<&str>); 3] =
+    [("info", None), ("config", Some("get")), ("acl", Some("list"))];
+
+/// Something that holds under `up`, but not in production. Addresses, paths and secrets always differ, and are not
+/// listed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Deviation {
+    /// `up` ignores lints.
+    #[error("`apply` and `render` refuse this spec: `cachewright check` shows {}", pluralize(*.0, "error"))]
+    Errors(usize),
+    #[error(
+        "{deployment} runs as plain processes here, without the limits and the failover of {}",
+        .platform.title()
+    )]
+    Platform { deployment: String, platform: Platform },
+    #[error("{deployment} has users that the spec lacks: {}", .users.join(", "))]
+    AddedUsers { deployment: String, users: Vec<String> },
+    #[error("no declared user of {deployment} can run `apply`: declare one with `rules = \"~* +@all\"`")]
+    NoAdmin { deployment: String },
+    /// With `--local`, these commands log in as an admin.
+    #[error("`drift` and `analyze` have no login for {deployment}: declare an `observer`, or pass `--user`")]
+    NoObserver { deployment: String },
+    #[error("{deployment} has other values for these settings, or none: {}", .names.join(", "))]
+    Settings { deployment: String, names: Vec<String> },
+}
+
+/// `declared` is the model of a spec and `findings` its diagnostics. `local` is the same spec after the rewrite.
+pub(super) fn deviations(declared: &Model, findings: &Diagnostics, local: &Model) -> Vec<Deviation> {
+    let mut found = Vec::new();
+    let errors = findings.iter().filter(|finding| finding.level == Level::Error).count();
+    if errors > 0 {
+        found.push(Deviation::Errors(errors));
+    }
+    for deployment in &declared.deployments {
+        if let Some(local) = local.deployments.iter().find(|local| local.dir_name() == deployment.dir_name())
+        {
+            add_deviations(deployment, local, &mut found);
+        }
+    }
+    found
+}
+
+fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Deviation>) {
+    let deployment = || declared.to_string();
+    if declared.platform() != local.platform() {
+        found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform() });
+    }
+    let is_declared = |name: &String| declared.users.iter().any(|user| user.name.value == *name);
+    let names = local.users.iter().map(|user| user.name.value.clone());
+    let users: Vec<String> = names.filter(|name| name != DEFAULT_USER && !is_declared(name)).collect();
+    if !users.is_empty() {
+        found.push(Deviation::AddedUsers { deployment: deployment(), users });
+    }
+    // `apply` does not change managed services, and logs in to sentinels as their default user.
+    if declared.is_server() && declared.managed.is_none() && !declared.users.is_empty() {
+        if declared.admin().is_none() {
+            found.push(Deviation::NoAdmin { deployment: deployment() });
+        }
+        if declared.observer.is_none() && !default_user_can_observe(declared) {
+            found.push(Deviation::NoObserver { deployment: deployment() });
+        }
+    }
+    let names = changed_settings(declared, local);
+    if !names.is_empty() {
+        found.push(Deviation::Settings { deployment: deployment(), names: names.into_iter().collect() });
+    }
+}
+
+fn default_user_can_observe(deployment: &Deployment) -> bool {
+    let Some(user) = deployment.users.iter().find(|user| user.name.value == DEFAULT_USER) else {
+        return false;
+    };
+    let permissions = deployment.permissions(user);
+    permissions.enabled
+        && DRIFT_COMMANDS.iter().all(|(command, subcommand)| permissions.root.allows(command, *subcommand))
+}
+
+/// The settings that the spec sets itself, and that are dropped or have another value here.
+fn changed_settings(declared: &Deployment, local: &Deployment) -> BTreeSet<String> {
+    let local = all_settings(local);
+    let is_kept = |setting: &Setting| {
+        local
+            .iter()
+            .any(|own| own.name == setting.name && (own.value == setting.value || own.secret().is_some()))
+    };
+    let written =
+        all_settings(declared).into_iter().filter(|setting| !matches!(setting.origin, Origin::Derived(..)));
+    written.filter(|setting| !is_kept(setting)).map(|setting| setting.name.clone()).collect()
+}
+
+/// Those of all nodes, with the directives of sentinels.
+fn all_settings(deployment: &Deployment) -> Vec<&Setting> {
+    let mut tables: Vec<&Settings> = vec![&*deployment.shared_settings, &deployment.global_directives];
+    tables.extend(deployment.nodes.iter().map(|node| &node.overrides));
+    tables.extend(deployment.global_overrides.values());
+    if let Topology::Sentinel { monitor, .. } = &deployment.topology {
+        tables.push(&monitor.settings);
+    }
+    tables.into_iter().flat_map(Settings::list).collect()
+}

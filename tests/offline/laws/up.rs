@@ -1,0 +1,108 @@
+//! What works under `up` works in production, or `up` says how the two differ.
+//!
+//! The exceptions are in every report: addresses, paths, the service's user, passwords and certificates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use cachewright::{Checked, Model, RenderOptions, render_all};
+use cachewright_deploy::local::compile::compile;
+use cachewright_deploy::local::{Binaries, LocalFleet};
+use cachewright_scan::files::AccessPolicy;
+use cachewright_scan::input::Input;
+use cachewright_test_fleets::mutations::specs::TODAY;
+use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::sampling::is_exhaustive;
+
+use super::assert_law;
+use super::inputs::specs;
+
+/// Directives that the spec derives from addresses, paths and secrets.
+const ALWAYS_DIFFERENT: [&str; 7] = ["aclfile", "bind", "dir", "monitor", "pass", "-file", "announce-ip"];
+
+struct Rehearsal {
+    declared: Checked<Model>,
+    local: Checked<Model>,
+    /// The lines of the report.
+    deviations: Vec<String>,
+}
+
+/// Rewrites a spec as `up` does, and starts nothing. `None` if `up` refuses it.
+fn rehearse(path: &Path) -> Option<Rehearsal> {
+    let dir = tempfile::tempdir().unwrap();
+    let input = Input::spec(path, AccessPolicy::Repository { allowed: &[] });
+    let mut compiled = input.compile(TODAY);
+    let declared = compiled.take_checked_model()?;
+    let releases = declared.deployments.iter().map(|deployment| deployment.target.release());
+    let binaries = Binaries(releases.map(|release| (release, PathBuf::from("/usr/bin/server"))).collect());
+    let fleet = LocalFleet { dir: dir.path().to_owned() };
+    let mut spec = compile(&input, &declared, &compiled.diagnostics, &fleet, &binaries, TODAY).ok()?;
+    let local = spec.compiled.take_checked_model()?;
+    Some(Rehearsal { declared, local, deviations: spec.deviations.iter().map(ToString::to_string).collect() })
+}
+
+/// The lines of all rendered server configurations, by file and directive.
+fn directives(model: &Checked<Model>) -> BTreeMap<(String, String), Vec<String>> {
+    let mut all: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for file in render_all(model, &RenderOptions::default()).unwrap_or_default() {
+        if !["/redis.conf", "/valkey.conf", "/sentinel.conf"].iter().any(|name| file.path.ends_with(name)) {
+            continue;
+        }
+        for line in String::from_utf8_lossy(&file.bytes).lines().filter(|line| !line.starts_with('#')) {
+            if let Some(name) = line.split(' ').find(|word| !["", "sentinel"].contains(word)) {
+                all.entry((file.path.clone(), name.to_owned())).or_default().push(line.to_owned());
+            }
+        }
+    }
+    all
+}
+
+/// What differs without a line in the report.
+fn silent_differences(Rehearsal { declared, local, deviations }: &Rehearsal) -> Vec<String> {
+    let is_named = |text: &str| deviations.iter().any(|line| line.contains(text));
+    let mut found = BTreeSet::new();
+    for (real, own) in declared.deployments.iter().zip(&local.deployments) {
+        let is_new =
+            |name: &&str| real.users.iter().all(|user| user.name.value != *name) && *name != "default";
+        let added = own.users.iter().map(|user| user.name.as_str()).filter(is_new);
+        found.extend(added.filter(|name| !is_named(name)).map(|name| format!("adds the user {name}")));
+        let needs_admin = real.managed.is_none() && !real.users.is_empty();
+        if needs_admin && real.admin().is_none() && own.admin().is_some() && !is_named("can run `apply`") {
+            found.insert(format!("only `apply --local` can log in to {real}"));
+        }
+        if !real.platform().has_hosts() && !is_named(real.platform().title()) {
+            found.insert(format!("moves {real} to hosts"));
+        }
+    }
+    // Other platforms have other files.
+    if declared.deployments.iter().all(|deployment| deployment.platform().has_hosts()) {
+        let (real, own) = (directives(declared), directives(local));
+        for key @ (_, name) in real.keys().chain(own.keys()) {
+            let always_differs = ALWAYS_DIFFERENT.iter().any(|part| name.contains(part));
+            if real.get(key) != own.get(key) && !always_differs && !is_named(name) {
+                found.insert(format!("changes {name}: {:?} to {:?}", real.get(key), own.get(key)));
+            }
+        }
+    }
+    found.into_iter().collect()
+}
+
+#[test]
+fn up_names_what_it_changes() {
+    let mut inputs = specs();
+    if !is_exhaustive() {
+        inputs.retain(|input| !input.name.starts_with("cases/") || input.name.contains("no-admin-user"));
+    }
+    assert_law(&inputs, &[], |input| rehearse(&input.path).iter().flat_map(silent_differences).collect());
+}
+
+#[test]
+fn up_says_that_apply_and_drift_have_no_login() {
+    let rehearsal = rehearse(&repo_path("tests/data/cases/no-admin-user/cachewright.toml")).unwrap();
+    insta::assert_snapshot!(rehearsal.deviations.join("\n"), @r#"
+    `jobs` has users that the spec lacks: local-admin
+    no declared user of `jobs` can run `apply`: declare one with `rules = "~* +@all"`
+    `drift` and `analyze` have no login for `jobs`: declare an `observer`, or pass `--user`
+    `jobs` has other values for these settings, or none: maxmemory
+    "#);
+}
