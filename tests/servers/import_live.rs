@@ -3,10 +3,13 @@
 use std::path::Path;
 use std::process::Output;
 
-use cachewright_test_servers::fleet::{cluster_nodes, join_into_cluster, replicated, sentinels};
+use cachewright_test_servers::fleet::{
+    cluster_nodes, join_into_cluster, replicated, sentinels, wait_for_cluster, wait_for_replica,
+};
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::wait;
 
 use crate::support::cli::cachewright;
 
@@ -78,6 +81,61 @@ fn a_cluster_is_imported() {
     }
     let spec = import("valkey", &nodes[1]);
     assert!(spec.contains("cluster-require-full-coverage = false"), "{spec}");
+}
+
+/// Imports a set in which the servers at `dead` are down. `drift` must find them unreachable, and nothing else.
+#[track_caller]
+fn import_sick(first: &RunningServer, dead: &[u16]) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let address = format!("127.0.0.1:{}", first.port());
+    let imported = run_cli(dir.path(), &["import", "--url", &address, "--follow", "-o", "shop.toml"]);
+    let spec = std::fs::read_to_string(dir.path().join("shop.toml"))
+        .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&imported.stderr)));
+    let drift = run_cli(dir.path(), &["drift", "shop.toml"]);
+    let report = String::from_utf8([drift.stdout, drift.stderr].concat()).unwrap();
+    assert_eq!(drift.status.code(), Some(3), "{report}\n{spec}");
+    assert!(report.contains(&format!("could not check {} of", dead.len())), "{report}\n{spec}");
+    assert!(!report.contains("not in the spec"), "{report}\n{spec}");
+    spec
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_cluster_keeps_its_dead_nodes() {
+    let mut nodes = cluster_nodes(Servers::get(Engine::Redis, "7.0"), 6, &["repl-diskless-sync-delay 0"]);
+    join_into_cluster(&nodes[..3]);
+    for replica in &nodes[3..] {
+        replica.command(&["CLUSTER", "MEET", "127.0.0.1", &nodes[0].port().to_string()]);
+    }
+    wait_for_cluster(&nodes);
+    for (primary, replica) in nodes.iter().zip(&nodes[3..]) {
+        let id = primary.command_text(&["CLUSTER", "MYID"]);
+        wait::until("it knows its primary", || replica.try_command(&["CLUSTER", "REPLICATE", &id]).is_ok());
+        wait_for_replica(replica);
+    }
+    wait::until("all know the roles", || {
+        nodes.iter().all(|node| node.command_text(&["CLUSTER", "NODES"]).matches("slave").count() == 3)
+    });
+    let dead = [nodes[5].port()];
+    nodes[5].crash();
+    let spec = import_sick(&nodes[0], &dead);
+    assert!(spec.contains("replicas = 1") && spec.contains(&dead[0].to_string()), "{spec}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_sentinel_set_keeps_its_dead_nodes() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let mut servers = replicated(server, 2, &[]);
+    let mut sentinels = sentinels(server, &servers, "shop", 3, 2);
+    let dead = [servers.replicas[1].port(), sentinels[2].port()];
+    servers.replicas[1].crash();
+    sentinels[2].crash();
+    for (sentinel, list) in sentinels[..2].iter().flat_map(|node| [(node, "SLAVES"), (node, "SENTINELS")]) {
+        let reply = || format!("{:?}", sentinel.command(&["SENTINEL", list, "shop"]));
+        wait::until("the sentinel notices", || reply().contains("disconnected"));
+    }
+    import_sick(&sentinels[0], &dead);
 }
 
 #[test]

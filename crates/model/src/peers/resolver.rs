@@ -223,7 +223,8 @@ impl Resolver {
         for by_key in projects.into_values() {
             let (mut clusters, mut others) = (Vec::new(), Vec::new());
             for (key, nodes) in by_key {
-                if size(&nodes) >= MIN_SHARDS {
+                // Running nodes know their cluster, even if too few of its nodes are up.
+                if size(&nodes) >= MIN_SHARDS || key.id.is_some() && nodes.len() > 1 {
                     clusters.push(Cluster { name: Some(key.name.clone()), nodes });
                 } else if key.id.is_none() {
                     others.extend(nodes);

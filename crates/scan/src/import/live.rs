@@ -88,7 +88,7 @@ impl LiveImport<'_> {
                     summary.servers.push(server.clone());
                 }
                 Err(error) => {
-                    let title = format!("the spec lacks {address}, which could not be read");
+                    let title = format!("{address} could not be read, so the spec lacks its settings");
                     let location = Location::Named(address.to_string());
                     stack.diagnostics.push(Diagnostic::at(builtin::PARTLY_CHECKED, location, title));
                     let error = match error {

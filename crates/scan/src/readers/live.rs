@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use cachewright_diagnostic::Span;
-use cachewright_live::{Address, ClusterNodes, NodeState, Observed, RequestError, SentinelState};
+use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState};
 use cachewright_model::spec::MemoryFiles;
 use cachewright_model::users::{DEFAULT_USER, Users, compare_users, password_hash};
 use cachewright_model::{ConfigEntry, ServerConfig, SettingKey, Unknown, UnknownScope};
@@ -46,10 +46,10 @@ pub fn server_from_state(
     let file = loader.add(Path::new(&address.to_string()), &text);
     let mut server = ExistingServer::from_report(kind, &file, &mut loader);
     stack.sources = loader.sources;
-    let cluster = state.observed().and_then(Observed::cluster_nodes).cloned();
+    let observed = state.observed().cloned().unwrap_or_default();
     server.unknowns.extend(refused_commands(state, server.declaration.span));
     server.addresses.push(address.host.clone());
-    server.live = Some(LiveServerInfo { target: identity.target(), cluster });
+    server.live = Some(LiveServerInfo { target: identity.target(), observed });
     Ok(server)
 }
 
@@ -92,14 +92,13 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
 #[derive(Debug, Clone)]
 pub struct LiveServerInfo {
     pub target: Target,
-    /// The nodes that it knows. `None` outside a cluster.
-    pub cluster: Option<ClusterNodes>,
+    pub observed: Observed,
 }
 
 impl LiveServerInfo {
     /// The lowest node ID in its cluster, which tells clusters apart.
     pub fn cluster_id(&self) -> Option<&String> {
-        self.cluster.as_ref()?.all().iter().map(|node| &node.id).min()
+        self.observed.cluster_nodes()?.all().iter().map(|node| &node.id).min()
     }
 }
 

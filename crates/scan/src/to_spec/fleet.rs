@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::Span;
-use cachewright_model::peers::Resolver;
+use cachewright_live::{Instance, Monitored};
+use cachewright_model::peers::{Resolver, same_host};
 use cachewright_model::sentinels_dir;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Platform, TopologyKind, is_name};
@@ -14,7 +15,7 @@ use super::groups::{ServerGroup, group_sentinels, group_servers};
 use super::hosts::Hosts;
 use super::instance::ImportedInstance;
 use super::names::{deployment_name, name_on, unique_name};
-use super::pins::{guessed_pins, observed_pins};
+use super::pins::{guessed_pins, observed_layout};
 use super::sentinel::MonitoredPrimary;
 use super::tables::{same_value, set_path, text_node};
 use crate::server::sanitize_name;
@@ -166,16 +167,63 @@ impl<'i> SkeletonBuilder<'i, '_> {
         base_port: u16,
     ) {
         for (position, index) in (first..).zip(members) {
-            let (host, port) = (&hosts[position], self.instances[*index].port);
-            let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
-            // A spec assigns consecutive ports on each host, and names the nodes after them.
-            let derived_port =
-                base_port.saturating_add(nodes_on_host(&hosts[..position]).try_into().unwrap_or(0));
-            let id = if nodes_on_host(hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
-            if port != derived_port {
-                self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
-            }
+            let id = self.add_node(record, hosts, position, self.instances[*index].port, base_port);
             self.draft.nodes.insert((record.0, record.1.to_owned(), id), *index);
+        }
+    }
+
+    /// Writes the port of the node at `position` in `hosts` if the spec would give it another, and returns its name.
+    fn add_node(
+        &mut self,
+        record: RecordPath<'_>,
+        hosts: &[String],
+        position: usize,
+        port: u16,
+        base_port: u16,
+    ) -> String {
+        let host = &hosts[position];
+        let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
+        // A spec assigns consecutive ports on each host, and names the nodes after them.
+        let derived_port =
+            base_port.saturating_add(nodes_on_host(&hosts[..position]).try_into().unwrap_or(0));
+        let id = if nodes_on_host(hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
+        if port != derived_port {
+            self.set(record, &["nodes", &id, "port"], RawValue::Integer(port.into()));
+        }
+        id
+    }
+
+    /// What the first of the group's sentinels reports about it, if that one runs.
+    fn observed_monitor(&self, group: &ServerGroup) -> Option<&'i Monitored> {
+        let live = self.instances[*group.sentinels.first()?].server.live.as_ref()?;
+        live.observed.monitor(group.master_name.as_ref()?)
+    }
+
+    /// Those of `known` that a sentinel cannot reach, and that we have not read either. They still belong to their set.
+    fn down(&self, known: impl Iterator<Item = &'i Instance>) -> Vec<&'i Instance> {
+        let was_read = |peer: &Instance| {
+            let mut same_port = self.instances.iter().filter(|instance| instance.port == peer.port);
+            same_port.any(|instance| instance.address.as_ref().is_some_and(|own| same_host(own, &peer.host)))
+        };
+        known.filter(|peer| !peer.is_reachable() && !was_read(peer)).collect()
+    }
+
+    /// Appends servers that are down to `hosts`, which must be complete otherwise.
+    fn add_down_nodes(
+        &mut self,
+        record: RecordPath<'_>,
+        hosts: &mut Vec<String>,
+        down: &[&Instance],
+        base_port: u16,
+    ) {
+        let first = hosts.len();
+        hosts.extend(down.iter().map(|peer| self.hosts.add(&peer.host, "cache-1")));
+        for (position, peer) in (first..).zip(down) {
+            let id = self.add_node(record, hosts, position, peer.port, base_port);
+            self.draft.assumptions.push(format!(
+                "`{id}` of `{}` is down: the spec has it because the sentinels do. If it is gone for good, remove it",
+                record.1
+            ));
         }
     }
 
@@ -227,7 +275,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     fn add_roles(&mut self, record: RecordPath<'_>, group: &ServerGroup, port: u16) -> Vec<String> {
         let has_hosts = group.platform(self.instances).has_hosts();
         let hosts = if has_hosts {
-            self.add_hosts(group, port)
+            self.add_hosts(record, group, port)
         } else {
             containers(&group.name, group.members.len())
         };
@@ -251,7 +299,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     }
 
     /// The host of each node, including the nodes that only other servers mention.
-    fn add_hosts(&mut self, group: &ServerGroup, port: u16) -> Vec<String> {
+    fn add_hosts(&mut self, record: RecordPath<'_>, group: &ServerGroup, port: u16) -> Vec<String> {
         let (name, mut hosts) = (&group.name, self.hosts.add_servers(&group.members));
         if let Some(address) = &group.unimported_primary {
             hosts.insert(0, self.hosts.add(&address.host, "primary"));
@@ -264,6 +312,9 @@ impl<'i> SkeletonBuilder<'i, '_> {
         {
             let replicas = monitor.replicas.iter().filter(|replica| replica.1 == port);
             hosts.extend(replicas.map(|(address, _)| self.hosts.add(address, "replica")));
+        } else {
+            let down = self.down(self.observed_monitor(group).into_iter().flat_map(Monitored::replicas));
+            self.add_down_nodes(record, &mut hosts, &down, port);
         }
         hosts
     }
@@ -275,21 +326,27 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 .nodes
                 .insert((record.0, name.clone(), format!("{host}-{}", instances[*index].port)), *index);
         }
-        let (shards, replicas, pins) = observed_pins(group, instances, hosts).unwrap_or_else(|| {
-            let shards = self.shard_count(group);
-            let ports: BTreeSet<u16> = group.members.iter().map(|index| instances[*index].port).collect();
-            let pins = if ports.len() > 1 {
-                guessed_pins(group, instances, hosts, shards)
+        let mut all_hosts = hosts.to_vec();
+        let (shards, replicas, pins) =
+            if let Some(layout) = observed_layout(group, instances, hosts, &mut self.hosts) {
+                all_hosts.extend(layout.more_hosts);
+                self.draft.assumptions.extend(layout.assumptions);
+                (layout.shards, layout.replicas, layout.pins)
             } else {
-                RawTable::default()
+                let shards = self.shard_count(group);
+                let ports: BTreeSet<u16> = group.members.iter().map(|index| instances[*index].port).collect();
+                let pins = if ports.len() > 1 {
+                    guessed_pins(group, instances, hosts, shards)
+                } else {
+                    RawTable::default()
+                };
+                (shards, (hosts.len() / shards).saturating_sub(1), pins)
             };
-            (shards.try_into().unwrap_or(1), (hosts.len() / shards - 1).try_into().unwrap_or(0), pins)
-        });
         let mut seen = BTreeSet::new();
-        let distinct: Vec<String> = hosts.iter().filter(|host| seen.insert(*host)).cloned().collect();
-        self.set(record, &["hosts"], list(&distinct));
-        self.set(record, &["shards"], RawValue::Integer(shards));
-        self.set(record, &["replicas"], RawValue::Integer(replicas));
+        all_hosts.retain(|host| seen.insert(host.clone()));
+        self.set(record, &["hosts"], list(&all_hosts));
+        self.set(record, &["shards"], count(shards));
+        self.set(record, &["replicas"], count(replicas));
         if !pins.entries.is_empty() {
             self.set(record, &["pins"], RawValue::Table(pins));
         }
@@ -328,6 +385,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let (record, first) = (("sentinels", name), &self.instances[members[0]]);
         let monitors: Vec<_> = monitored.iter().filter_map(|group| self.monitor(group)).collect();
         let mut hosts = self.place(record, &sentinels_dir(name), members);
+        let observed = monitored.first().and_then(|group| self.observed_monitor(group));
+        let down = self.down(observed.into_iter().flat_map(Monitored::sentinels));
+        if !down.is_empty() {
+            self.add_down_nodes(record, &mut hosts, &down, first.port);
+            self.set(record, &["hosts"], list(&hosts));
+        }
         // Containers are declared together, but other sentinels' files may just not have been given.
         let quorum = monitors.iter().filter_map(|monitor| Some(monitor.quorum?.value)).max();
         let needed = if first.server.is_named_container() || !first.platform.has_hosts() {

@@ -1,33 +1,99 @@
 //! The shard and role of each node of an imported cluster.
 
+use std::collections::BTreeMap;
+
 use cachewright_diagnostic::Span;
+use cachewright_live::{ClusterNode, ClusterNodes};
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
 use super::groups::ServerGroup;
+use super::hosts::Hosts;
 use super::instance::ImportedInstance;
 
-/// The shard count, replicas per shard and node pins of a running cluster. `None` if imported from files.
-pub(super) fn observed_pins(
+/// The layout of a running cluster.
+pub(super) struct ObservedLayout {
+    pub(super) shards: usize,
+    /// Of the largest shard.
+    pub(super) replicas: usize,
+    pub(super) pins: RawTable,
+    /// The hosts of the nodes that only the others report.
+    pub(super) more_hosts: Vec<String>,
+    pub(super) assumptions: Vec<String>,
+}
+
+/// `member_hosts` has the host of each member. `None` if the cluster is imported from files, or has no slots yet.
+///
+/// A node that is down still belongs to its cluster. Without it in the spec, `apply` would remove it.
+pub(super) fn observed_layout(
     group: &ServerGroup,
     instances: &[ImportedInstance<'_>],
-    hosts: &[String],
-) -> Option<(i64, i64, RawTable)> {
-    let own_line = |index: &usize| Some(instances[*index].server.live.as_ref()?.cluster.as_ref()?.myself());
-    let nodes = group.members.iter().map(own_line).collect::<Option<Vec<_>>>()?;
-    let mut primaries: Vec<_> = nodes.iter().filter(|node| node.primary_id.is_none()).collect();
-    primaries.sort_by_key(|node| (node.slots.iter().next(), &node.id));
+    member_hosts: &[String],
+    hosts: &mut Hosts<'_, '_>,
+) -> Option<ObservedLayout> {
+    let view = |index: &usize| instances[*index].server.live.as_ref()?.observed.cluster_nodes();
+    let views: Vec<&ClusterNodes> = group.members.iter().map(view).collect::<Option<_>>()?;
+    let mut unread: BTreeMap<&String, &ClusterNode> =
+        views.iter().flat_map(|view| view.others()).map(|node| (&node.id, node)).collect();
+    let mut nodes: Vec<(&ClusterNode, String, u16)> = Vec::new();
+    for ((view, host), index) in views.iter().zip(member_hosts).zip(&group.members) {
+        unread.remove(&view.myself().id);
+        nodes.push((view.myself(), host.clone(), instances[*index].port));
+    }
+    let has_slots = |node: &ClusterNode| node.primary_id.is_none() && !node.slots.0.is_empty();
+    let all = nodes.iter().map(|(node, ..)| *node).chain(unread.values().copied());
+    let mut primaries: Vec<&ClusterNode> = all.filter(|node| has_slots(node)).collect();
+    primaries.sort_by_key(|node| node.slots.iter().next());
+    if primaries.is_empty() {
+        return None;
+    }
+
+    let (mut more_hosts, mut assumptions) = (Vec::new(), Vec::new());
+    let (name, usual_port) = (&group.name, nodes.first()?.2);
+    // A node without an address was replaced by another. Only its slots would still need a place.
+    for node in unread.into_values().filter(|node| node.has_address() || has_slots(node)) {
+        let (host, port) =
+            (hosts.add(&node.host, "cache-1"), if node.port == 0 { usual_port } else { node.port });
+        assumptions.push(format!(
+            "`{name}/{host}-{port}` was not read: the spec has it because its cluster does. If it is gone for good, replace it"
+        ));
+        more_hosts.push(host.clone());
+        nodes.push((node, host, port));
+    }
+
+    let shard_of =
+        |node: &ClusterNode| primaries.iter().position(|primary| primary.id == node.shard_primary_id());
+    let mut sizes = vec![0_usize; primaries.len()];
+    for shard in nodes.iter().filter_map(|(node, ..)| shard_of(node)) {
+        sizes[shard] += 1;
+    }
     let mut pins = RawTable::default();
-    for ((node, host), index) in nodes.iter().zip(hosts).zip(&group.members) {
-        let number = primaries.iter().position(|primary| primary.id == node.shard_primary_id())? + 1;
-        let port = instances[*index].port;
-        let mut pin = pin(host, port, number, node.primary_id.is_none());
-        if node.primary_id.is_none() {
+    for (node, host, port) in nodes {
+        // After a failover, a dead primary is listed without slots or shard. It has left a gap in the smallest one.
+        let shard = match shard_of(node) {
+            Some(shard) => shard,
+            None => {
+                let smallest = (0..sizes.len()).min_by_key(|shard| sizes[*shard])?;
+                sizes[smallest] += 1;
+                let number = smallest + 1;
+                assumptions.push(format!(
+                    "`{name}/{host}-{port}` has no slots: the spec makes it a replica in shard {number}"
+                ));
+                smallest
+            }
+        };
+        let mut pin = pin(&host, port, shard + 1, has_slots(node));
+        if has_slots(node) {
             pin.set("slots", RawValue::Text(node.slots.to_string()), Span::default());
         }
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
-    let replicas = (nodes.len() - primaries.len()) / primaries.len().max(1);
-    Some((primaries.len().try_into().ok()?, replicas.try_into().ok()?, pins))
+    let largest = *sizes.iter().max()?;
+    if sizes.iter().any(|size| *size < largest) {
+        assumptions.push(format!(
+            "the shards of `{name}` differ in size: the spec adds replicas to the smaller ones"
+        ));
+    }
+    Some(ObservedLayout { shards: primaries.len(), replicas: largest - 1, pins, more_hosts, assumptions })
 }
 
 /// A pin for each node of a cluster, primaries first.
