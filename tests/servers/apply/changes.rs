@@ -194,7 +194,7 @@ fn heavy_reordering_the_hosts_of_a_cluster_moves_its_slots_and_functions() {
     }
     let writer = site.writer();
     std::fs::copy(site.path("site.toml"), site.path("old.toml")).unwrap();
-    site.spec.hosts = vec![2, 4, 1];
+    site.spec.hosts = vec![4, 2, 1];
     let printed = site.apply("removal");
     let diff = crate::support::cli::run_in(&site.path(""), &["diff", "old.toml", "site.toml"]).out;
     let plan = |text: &str| {

@@ -21,8 +21,7 @@ pub fn wanted_slots(shards: &[ShardSlots<'_>]) -> Vec<Slots> {
     let declared = owners(shards.iter().map(|shard| shard.declared));
     let mut owner = owners(shards.iter().map(|shard| shard.current));
     let is_pinned = |shard: Option<usize>| shard.is_some_and(|index| shards[index].is_pinned);
-    // How many slots each shard has too many, or too few if it is negative.
-    let mut surplus: Vec<i32> = shards.iter().map(|shard| -i32::from(shard.declared.count())).collect();
+    let mut held = vec![0_i32; shards.len()];
     for (owner, declared) in owner.iter_mut().zip(&declared) {
         if is_pinned(*declared) {
             *owner = *declared;
@@ -30,9 +29,12 @@ pub fn wanted_slots(shards: &[ShardSlots<'_>]) -> Vec<Slots> {
             *owner = None;
         }
         if let Some(index) = *owner {
-            surplus[index] += 1;
+            held[index] += 1;
         }
     }
+    // How many slots each shard has too many, or too few if it is negative.
+    let mut surplus: Vec<i32> =
+        held.iter().zip(shares(shards, &held)).map(|(held, share)| held - share).collect();
 
     // Slots go back to their declared shard if that lacks any, so that a move by hand is undone exactly. Only what is
     // left then goes to other shards.
@@ -58,6 +60,21 @@ pub fn wanted_slots(shards: &[ShardSlots<'_>]) -> Vec<Slots> {
         }
     }
     wanted.into_iter().map(Slots::from_iter).collect()
+}
+
+/// How many slots each shard should have. If they do not divide evenly, the larger shares go to shards that already have
+/// that many, so that no slot moves just for the rounding.
+fn shares(shards: &[ShardSlots<'_>], held: &[i32]) -> Vec<i32> {
+    let mut shares: Vec<i32> = shards.iter().map(|shard| i32::from(shard.declared.count())).collect();
+    let mut unpinned: Vec<usize> = (0..shards.len()).filter(|index| !shards[*index].is_pinned).collect();
+    let mut sizes: Vec<i32> = unpinned.iter().map(|index| shares[*index]).collect();
+    sizes.sort_unstable();
+    let Some(&largest) = sizes.last() else { return shares };
+    unpinned.sort_by_key(|index| (held[*index] >= largest, shares[*index]));
+    for (index, size) in unpinned.into_iter().zip(sizes) {
+        shares[index] = size;
+    }
+    shares
 }
 
 /// For each slot, the index of the shard that has it.
@@ -95,7 +112,9 @@ mod tests {
         for count in [3, 4, 7, 2, 3] {
             let declared = even_slots(count);
             let next = wanted(&declared, &current, 0);
-            assert!(next.iter().map(Slots::count).eq(declared.iter().map(Slots::count)), "{count}");
+            let is_fair = |slots: &Slots| slots.count().abs_diff(SLOT_COUNT / count) <= 1;
+            assert!(next.iter().all(is_fair), "{count}");
+            assert_eq!(next.iter().map(Slots::count).sum::<u16>(), SLOT_COUNT, "{count}");
             for (before, after) in current.iter().zip(&next) {
                 assert_eq!(after.intersection(before).count(), after.count().min(before.count()), "{count}");
             }
@@ -110,6 +129,14 @@ mod tests {
         assert_eq!(wanted(&declared, &[], 0), declared);
         let current: [Slots; 2] = ["0-99,101-8191", "100,8192-16383"].map(|text| text.parse().unwrap());
         assert_eq!(wanted(&declared, &current, 0), declared);
+    }
+
+    #[test]
+    fn no_slot_moves_for_the_rounding() {
+        let declared = even_slots(3);
+        let mut current = declared.clone();
+        current.rotate_left(1);
+        assert_eq!(wanted(&declared, &current, 0), current);
     }
 
     #[test]

@@ -177,7 +177,7 @@ fn summary(summary: DiffSummary) -> String {
         (files, format!("only new files for {}", pluralize(files, "node"))),
         (added, pluralize(added, "new node")),
         (removed, format!("{} removed", pluralize(removed, "node"))),
-        (slots, format!("{} move", pluralize(slots, "slot"))),
+        (slots, if slots == 1 { "1 slot moves".to_owned() } else { format!("{slots} slots move") }),
         (changed_keyspaces, format!("{} changed", pluralize(changed_keyspaces, "keyspace"))),
         (partly_compared, format!("{} only partly compared", pluralize(partly_compared, "server"))),
     ];
