@@ -183,3 +183,21 @@ fn apply_without_ssh_connects_replicas_to_the_current_primary() {
         assert_eq!(nodes[0].command(&["EXISTS", "key"]), redis::Value::Int(1), "{server}");
     });
 }
+
+/// `drift` once counted replicas and `plan` keys, so the advice of `drift` would have emptied the only server with data.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn drift_and_plan_choose_the_same_of_two_primaries() {
+    let server = Servers::redis_and_valkey().last().unwrap();
+    let port = Port::reserve_range(3, false);
+    let fleet = render(&spec(server, port[0].number()));
+    let nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
+    nodes[1].command(&["SET", "key", "value"]);
+    replicate_from(&nodes[2], &nodes[0]);
+
+    let reported = counted_drift(&fleet);
+    let follows_b = |line: &String| line.contains("changed role: replica of 127.0.0.3");
+    assert!(reported.len() == 2 && reported.iter().all(follows_b), "{reported:?}");
+    let plan = run_in(&fleet.root(), &["plan", SPEC_FILE_NAME, "--no-ssh"]).combined_output();
+    assert!(plan.contains("make a replicate from b") && plan.contains("make c replicate from b"), "{plan}");
+}
