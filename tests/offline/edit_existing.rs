@@ -49,14 +49,14 @@ fn diff_shows_settings_passwords_and_volumes_but_no_secrets() {
             "new.yaml",
             &compose(
                 "7.4",
-                "command: --requirepass canary-2 --hz $HZ --appendonly yes\n    volumes: [b:/data]",
+                "command: --requirepass canary-2 --hz $HZ --syslog-ident $ID --appendonly yes\n    volumes: [b:/data]",
             ),
         ),
-        (".env", "HZ=487\n"),
+        (".env", "HZ=487\nID=canary-3\n"),
     ]);
     let diff = |format| transcript(dir.path(), &["diff", "old.yaml", "new.yaml", "--format", format]);
     let all = ["human", "github", "json", "markdown", "junit", "sarif"].map(diff);
-    assert!(all.iter().all(|text| !text.contains("canary") && !text.contains("487")), "{all:#?}");
+    assert!(all.iter().all(|text| !text.contains("canary") && text.contains("487")), "{all:#?}");
     insta::assert_snapshot!(all[..2].join("\n"));
     assert_eq!(run_in(dir.path(), &["diff", "new.yaml", "new.yaml"]).out, "no server changes\n");
 }

@@ -6,7 +6,17 @@ use crate::{Diagnostic, Diagnostics, Location, Owner, Rule, builtin, quoted_list
 
 /// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one diagnostic
 /// that names them.
-pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
+pub fn merge_duplicates(diagnostics: Diagnostics) -> Diagnostics {
+    // Several keys can be missing at one span. Any other repetition has the same cause.
+    merge_duplicates_unless(diagnostics, |_, other| other.rule == builtin::MISSING_KEY)
+}
+
+/// Like [`merge_duplicates`]. Of two findings with the same rule and span but different titles, it also keeps the second
+/// if `has_other_cause` says so, given both.
+pub fn merge_duplicates_unless(
+    mut diagnostics: Diagnostics,
+    has_other_cause: impl Fn(&Diagnostic, &Diagnostic) -> bool,
+) -> Diagnostics {
     diagnostics.sort();
     let mut kept: Vec<Diagnostic> = Vec::new();
     let mut seen: BTreeMap<(&'static Rule, Location), usize> = BTreeMap::new();
@@ -22,9 +32,10 @@ pub fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
             Some(first) if diagnostic.owner.is_some() && kept[*first].owner != diagnostic.owner => {
                 other_owners.entry(*first).or_default().extend(diagnostic.owner);
             }
-            // Several keys can be missing at one span. Any other repetition has the same cause.
+            // Equal titles are next to each other, because the findings are sorted.
             Some(first)
-                if diagnostic.rule == builtin::MISSING_KEY && kept[*first].title != diagnostic.title =>
+                if has_other_cause(&kept[*first], &diagnostic)
+                    && kept.last().is_some_and(|last| last.title != diagnostic.title) =>
             {
                 kept.push(diagnostic);
             }

@@ -63,7 +63,7 @@ mod secrets;
 mod source;
 mod wording;
 
-pub use self::duplicates::merge_duplicates;
+pub use self::duplicates::{merge_duplicates, merge_duplicates_unless};
 pub use self::fact::{Fact, Facts};
 pub(crate) use self::fix::Fix;
 pub use self::fix::{Applicability, Edit};

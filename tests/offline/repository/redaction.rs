@@ -100,6 +100,7 @@ fn a_finding_about_a_hidden_value_keeps_its_advice() {
         ("--dir $A --appendonly yes", "/srv/zqx", "then mount that at /srv/HIDDEN1"),
         ("--user $A on nopass +@all ~*", "app", "help: remove `nopass` and add `>PASSWORD`"),
         ("--requirepas $A", "hunter2", "did you mean `requirepass`?"),
+        ("redis-server $A", "--zqx 1 --maxmemroy 1gb", "did you mean `maxmemory`?"),
         ("--save $A", "often", "seconds (1 or more)"),
         ("--dbfilename $A --nonsense 1", "redis", "Redis has no directive `nonsense`"),
     ] {

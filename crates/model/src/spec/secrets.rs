@@ -29,7 +29,7 @@ const SECRET_WORDS: [&str; 7] = ["pass", "pasw", "masterauth", "primaryauth", "s
 const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
 /// Keys whose strings may have a secret directive in them: prose, a server's own report, and ACL rules, which no
 /// message quotes.
-const FREE_TEXT_KEYS: [&str; 7] = ["about", "description", "reason", "subject", "live", "rules", "user"];
+const FREE_TEXT_KEYS: [&str; 6] = ["about", "description", "reason", "subject", "live", "rules"];
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// Marks the secrets in a TOML or JSON file, given its tree if it parses, and takes misplaced passwords out of the tree.
@@ -56,18 +56,20 @@ pub(super) fn conceal(
     }
     sources.mark_secrets(secrets);
     let mut misplaced = Vec::new();
-    remove_misplaced_passwords(root, &mut misplaced);
+    remove_misplaced_passwords("", root, &mut misplaced);
     diagnostics.extend(misplaced.iter().map(|span| literal_secret_error(Spanned::new("a password", *span))));
     sources.mark_secrets(misplaced);
 }
 
 /// Cuts each key and string off at a password in it, and adds its span to `misplaced`.
-fn remove_misplaced_passwords(table: &mut RawTable, misplaced: &mut Vec<Span>) {
+fn remove_misplaced_passwords(table_key: &str, table: &mut RawTable, misplaced: &mut Vec<Span>) {
     for (mut key, mut entry) in std::mem::take(&mut table.entries) {
         // A deployment or a user can have any name.
         let is_table = matches!(entry.value.value, RawValue::Table(_));
-        if is_table || !FREE_TEXT_KEYS.contains(&key.as_str()) && !is_secret_key(&key) {
-            remove_from_value(&mut entry.value, misplaced);
+        // These have an error of their own, which does not quote them.
+        let expects_password = is_secret_key(&key) || (table_key, key.as_str()) == ("config", "user");
+        if is_table || !FREE_TEXT_KEYS.contains(&key.as_str()) && !expects_password {
+            remove_from_value(&key, &mut entry.value, misplaced);
         }
         if cut_at_password(&mut key) {
             misplaced.push(entry.key_span);
@@ -76,12 +78,12 @@ fn remove_misplaced_passwords(table: &mut RawTable, misplaced: &mut Vec<Span>) {
     }
 }
 
-fn remove_from_value(node: &mut RawNode, misplaced: &mut Vec<Span>) {
+fn remove_from_value(key: &str, node: &mut RawNode, misplaced: &mut Vec<Span>) {
     match &mut node.value {
-        RawValue::Table(table) => remove_misplaced_passwords(table, misplaced),
+        RawValue::Table(table) => remove_misplaced_passwords(key, table, misplaced),
         RawValue::List(items) => {
             for item in items {
-                remove_from_value(item, misplaced);
+                remove_from_value(key, item, misplaced);
             }
         }
         RawValue::Text(text) => {

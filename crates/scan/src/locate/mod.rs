@@ -3,13 +3,21 @@
 mod fixes;
 mod notation;
 
-use cachewright_diagnostic::{Diagnostic, Location, Sources, Span, merge_duplicates};
+use cachewright_diagnostic::{
+    Diagnostic, Location, Sources, Span, merge_duplicates, merge_duplicates_unless,
+};
 use cachewright_lint::silence::{has_ignore_comment, silence};
 use cachewright_lint::{CheckedServer, Compiled};
 
 use crate::Stack;
+use crate::conceal::has_stand_in;
+
+const STAND_IN_NOTE: &str =
+    "this may be a secret, so it is called HIDDEN: text from env files and Secrets is not shown";
 
 pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
+    // Here, the same span still means the same cause. In the files, all lines of a Secret are at its key.
+    checked.diagnostics = merge_duplicates(std::mem::take(&mut checked.diagnostics));
     let sources = &checked.sources;
     checked.diagnostics.retain_mut(|diagnostic| {
         diagnostic.server = diagnostic.server.or_else(|| owning_server(diagnostic, stack));
@@ -17,6 +25,10 @@ pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
         if let Some(server) = server {
             diagnostic.location = Location::Span(diagnostic.span().unwrap_or(server.declaration.span));
             diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
+        }
+        let is_in_config = |span: &Span| sources.get(span.source).is_mapped();
+        if diagnostic.span().filter(is_in_config).is_some_and(|span| has_stand_in(sources.slice(span))) {
+            diagnostic.notes.push(STAND_IN_NOTE.to_owned());
         }
         let is_assumed = |row: &CheckedServer| {
             row.is_release_assumed && server.is_none_or(|server| server.declaration.span == row.name.span)
@@ -30,7 +42,9 @@ pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
         let declaration = diagnostic.server.map(|index| stack.servers[index].declaration.span);
         has_ignore_comment(diagnostic.rule, diagnostic.span().into_iter().chain(declaration), sources)
     });
-    checked.diagnostics = merge_duplicates(std::mem::take(&mut checked.diagnostics));
+    // One variable or Secret can hold several lines of a server, each with its own mistake.
+    let is_other_line = |first: &Diagnostic, other: &Diagnostic| first.server == other.server;
+    checked.diagnostics = merge_duplicates_unless(std::mem::take(&mut checked.diagnostics), is_other_line);
     checked.silenced = merge_duplicates(std::mem::take(&mut checked.silenced));
 }
 
