@@ -87,6 +87,10 @@ impl StandIns {
             *address = self.conceal_text(address, words);
         }
         let Some(runtime) = &mut server.runtime else { return };
+        for (name, address) in &mut runtime.extra_hosts {
+            *name = self.conceal_text(name, words);
+            *address = self.conceal_text(address, words);
+        }
         for name in runtime.unused_variables.iter_mut().filter(|name| !words.allows_variable(&name.value)) {
             name.value = self.get(&name.value);
         }
