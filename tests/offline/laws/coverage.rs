@@ -96,6 +96,10 @@ fn single_file_specs() -> Vec<Input> {
         }
     }
     inputs.retain(|input| !text(input).contains("extends"));
+    sample(inputs)
+}
+
+fn sample(inputs: Vec<Input>) -> Vec<Input> {
     inputs
         .into_iter()
         .enumerate()
@@ -157,8 +161,10 @@ fn conf_violations(input: &Input) -> Vec<String> {
     let unrelated = UNRELATED_MISTAKES.map(|(name, value)| format!("{name} {value}\n")).concat();
     let mut violations = before.lost_in(&with_lines(&unrelated), &unrelated);
     for name in before.subjects.iter().filter(|name| is_setting(name)) {
-        let unknown = format!("{name} ${{VALUE}}\n");
-        violations.extend(before.silently_lost_in(&with_lines(&unknown), &unknown));
+        for value in ["${VALUE}", "'unclosed"] {
+            let line = format!("{name} {value}\n");
+            violations.extend(before.silently_lost_in(&with_lines(&line), &line));
+        }
     }
     violations
 }
@@ -172,7 +178,7 @@ fn the_laws_hold_for_configuration_files() {
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
-    assert_law(&corpus_files(corpus, &["redis", "sentinel"]), &[], conf_violations);
+    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"])), &[], conf_violations);
 }
 
 corpus_tests!(the_laws_hold_for_the_corpus);

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, builtin, closest_match};
 use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
+use cachewright_model::Model;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::{Target, Version, secret_setting_names};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 use cachewright_servers::value::ValueError;
@@ -24,6 +26,30 @@ impl ServerCheck<'_> {
             diagnostics.extend(self.server.users_declared_twice().map(|(span, name)| {
                 Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
             }));
+        }
+    }
+
+    /// A line that the server cannot even split into its arguments is not in the model. Its setting is unknown, and not
+    /// at its default.
+    pub(super) fn mark_rejected_settings(&self, model: &mut Model, diagnostics: &Diagnostics) {
+        let errors = diagnostics
+            .iter()
+            .filter(|error| [builtin::SYNTAX, builtin::INVALID_VALUE].contains(&error.rule));
+        for line in errors.filter_map(|error| self.line_of(error)) {
+            let mut words = self.sources.slice(line).split_whitespace();
+            let written = words.next().unwrap_or_default().to_ascii_lowercase();
+            // Only the default user changes who gets in, and the other users can still be judged.
+            if written == "user" && words.next() != Some(DEFAULT_USER) {
+                continue;
+            }
+            for deployment in model.deployments.iter_mut().filter(|deployment| !deployment.is_memcached()) {
+                let Some((_, name)) = deployment.lookup_directive(&written) else { continue };
+                let in_effect =
+                    deployment.shared_settings.get(name).and_then(|setting| setting.origin.span());
+                if in_effect.is_none_or(|span| span < line) {
+                    deployment.invalid_settings.insert(name.to_owned());
+                }
+            }
         }
     }
 

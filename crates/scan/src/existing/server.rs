@@ -98,7 +98,8 @@ impl<'s> ServerCheck<'s> {
     }
 
     fn run_rules(&self, target: &Target, knowledge: Knowledge, result: &mut ServerResult) {
-        let Some(model) = result.model.clone() else { return };
+        let Some(mut model) = result.model.clone() else { return };
+        self.mark_rejected_settings(&mut model, &result.diagnostics);
         result.gaps = self.gaps(&model, knowledge, target);
         let mut model = Model { knowledge, ..self.without_unknowns(model, target) };
         result.diagnostics.append(check(&model));

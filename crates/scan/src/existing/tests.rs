@@ -90,6 +90,8 @@ fn only_certain_errors_are_reported() {
         ("cluster-enabled yes\nreplicaof other 1\n", "contradictory-settings a.conf:2"),
         ("user default on #${HASH} ~* &* +@all\n", ""),
         ("requirepass a\naclfile /missing.acl\n", "partly-checked a.conf:2"),
+        ("maxmemory-policy allkeys-lru\nmaxmemory 1gb 2\n", "invalid-value a.conf:2"),
+        ("bind 10.0.0.1\nprotected-mode no\nrequirepass \"a\n", "syntax a.conf:3"),
         ("port REDIS_PORT\n", "partly-checked a.conf:1"),
         // Redis 6.0 accepts these.
         ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
