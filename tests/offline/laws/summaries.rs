@@ -97,6 +97,7 @@ fn disagreements(steps: &[Step], summary: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn a_summary_agrees_with_its_steps() {
     let mut inputs = if is_exhaustive() { specs() } else { generated_specs() };
     // Only hosts have steps.

@@ -88,6 +88,7 @@ fn silent_differences(Rehearsal { declared, local, deviations }: &Rehearsal) -> 
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn up_names_what_it_changes() {
     let mut inputs = specs();
     if !is_exhaustive() {

@@ -18,12 +18,12 @@ const COUNTERS: [(&str, &str, &str); 6] = [
     (
         "client_query_buffer_limit_disconnections",
         "clients are disconnected because their commands are too large",
-        "catalog client-query-buffer-limit",
+        "explain client-query-buffer-limit",
     ),
     (
         "evicted_clients",
         "clients are disconnected because they use too much memory",
-        "catalog maxmemory-clients",
+        "explain maxmemory-clients",
     ),
     ("store_too_large", "items are refused because they are too large", "explain object-too-large"),
     ("store_no_memory", "items are refused because memory is full", "explain out-of-memory-storing-object"),
