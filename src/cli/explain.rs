@@ -154,7 +154,7 @@ fn origins(
     model: &Model,
 ) -> Result<String, String> {
     let node = AnyNode::find(model, query.node).map_err(|error| node_error(query.node, &error))?;
-    let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
+    let explainer = Explainer { model, node };
     let explanations = match query.setting {
         Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
         None => explainer.all(),

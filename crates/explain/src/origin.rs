@@ -215,7 +215,7 @@ mod tests {
         let compiled = compile_example(SPEC, &[]);
         let (model, sources) = (compiled.model.as_ref().unwrap(), &compiled.sources);
         let node = AnyNode::find(model, node).unwrap();
-        let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
+        let explainer = Explainer { model, node };
         let report = OriginReport { node, sources };
         explainer
             .setting(name)

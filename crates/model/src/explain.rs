@@ -1,6 +1,6 @@
 //! Traces a node's settings to their origins, for `cachewright explain NODE`. `cachewright-explain` prints the result.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
 use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
@@ -66,8 +66,6 @@ pub enum NoSuchSetting {
 pub struct Explainer<'m> {
     pub model: &'m Model,
     pub node: AnyNode<'m>,
-    /// The spec's diagnostics. The model drops invalid values, so only these know their spans.
-    pub diagnostics: &'m Diagnostics,
 }
 
 impl<'m> Explainer<'m> {
@@ -187,7 +185,9 @@ impl<'m> Explainer<'m> {
             return Some(explain_sentinel_setting(setting, Some(monitor)));
         }
         let source = match (name, &sentinel_set.auth) {
-            _ if deployment.invalid_settings.contains(name) => self.invalid(&deployment.name, name),
+            _ if deployment.invalid_settings.contains(name) => {
+                SettingSource::Invalid(monitor.settings.dropped_at(name))
+            }
             ("monitor", _) => {
                 let node = initial_primary(deployment)?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
@@ -218,20 +218,12 @@ impl<'m> Explainer<'m> {
     }
 
     fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
-        if self.node.deployment.invalid_settings.contains(name) {
-            self.invalid(self.node.group_name(), name)
-        } else {
-            SettingSource::Unset { default }
+        let AnyNode { deployment, node } = self.node;
+        if !deployment.invalid_settings.contains(name) {
+            return SettingSource::Unset { default };
         }
-    }
-
-    fn invalid(&self, owner: &str, name: &str) -> SettingSource<'m> {
-        let quoted = format!("`{name}`");
-        let mut matching = self.diagnostics.iter().filter(|diagnostic| {
-            diagnostic.title.contains(&quoted)
-                && diagnostic.owner.as_ref().is_none_or(|other| other.name() == owner)
-        });
-        SettingSource::Invalid(matching.find_map(Diagnostic::span))
+        let tables = [&node.overrides, &*deployment.shared_settings, &deployment.global_directives];
+        SettingSource::Invalid(tables.into_iter().find_map(|settings| settings.dropped_at(name)))
     }
 
     fn replication_address(&self, deployment: &Deployment, node: &Node) -> (&'m str, u16) {

@@ -104,7 +104,11 @@ impl Setting {
 ///
 /// Clones share their entries, so a profile is stored once however many deployments use it.
 #[derive(Debug, Clone, Default)]
-pub struct Settings(Vec<Arc<Setting>>);
+pub struct Settings {
+    valid: Vec<Arc<Setting>>,
+    /// The name of each setting that was dropped for an error, and where the error is.
+    dropped: Vec<(String, Span)>,
+}
 
 impl Settings {
     /// Adds a setting, or replaces the one of the same name.
@@ -115,26 +119,35 @@ impl Settings {
     /// Like [`Settings::set`], without copying the setting.
     pub fn set_shared(&mut self, setting: Arc<Setting>) {
         match self.search(&setting.name) {
-            Ok(index) => self.0[index] = setting,
-            Err(index) => self.0.insert(index, setting),
+            Ok(index) => self.valid[index] = setting,
+            Err(index) => self.valid.insert(index, setting),
         }
     }
 
     pub fn remove(&mut self, name: &str) -> Option<Arc<Setting>> {
-        Some(self.0.remove(self.search(name).ok()?))
+        Some(self.valid.remove(self.search(name).ok()?))
     }
 
     pub fn get(&self, name: &str) -> Option<&Setting> {
-        Some(&self.0[self.search(name).ok()?])
+        Some(&self.valid[self.search(name).ok()?])
+    }
+
+    pub(crate) fn record_dropped(&mut self, name: &str, span: Span) {
+        self.dropped.push((name.to_owned(), span));
+    }
+
+    /// Where the error is for which a setting was dropped.
+    pub(crate) fn dropped_at(&self, name: &str) -> Option<Span> {
+        self.dropped.iter().rfind(|(dropped, _)| dropped == name).map(|(_, span)| *span)
     }
 
     fn search(&self, name: &str) -> Result<usize, usize> {
-        self.0.binary_search_by(|setting| setting.name.as_str().cmp(name))
+        self.valid.binary_search_by(|setting| setting.name.as_str().cmp(name))
     }
 
     /// Iterates in name order.
     pub fn list(&self) -> impl Iterator<Item = &Setting> {
-        self.0.iter().map(AsRef::as_ref)
+        self.valid.iter().map(AsRef::as_ref)
     }
 
     /// The name and first argument of each untyped line, such as the options on a memcached command line.
@@ -146,11 +159,11 @@ impl Settings {
     }
 
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.valid.len()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.valid.is_empty()
     }
 
     /// Merges `overrides` over `self`, in name order.

@@ -53,6 +53,8 @@ pub(super) const UNMONITORED: &str = "clients that ask the sentinels for this na
 const NEW_ADDRESS: &str =
     "clients and servers that use the current address can no longer connect; see who is connected";
 
+const MORE_ADDRESSES: &str = "the server listens on more addresses; check who can reach them";
+
 fn never_safe(_: &ConfigValue, _: &ConfigValue) -> bool {
     false
 }
@@ -77,6 +79,23 @@ fn changes_to_non_empty(_: &ConfigValue, new: &ConfigValue) -> bool {
 /// A port that was closed has no clients.
 fn was_closed(old: &ConfigValue, _: &ConfigValue) -> bool {
     number(old) == Some(0)
+}
+
+/// Whether a server keeps listening on all of its addresses. If it does not, the greater risk is that clients lose it.
+fn adds_addresses(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let addresses = |value: &ConfigValue| match value {
+        ConfigValue::Known(Value::Addresses(addresses)) => Some(addresses.clone()),
+        ConfigValue::Known(Value::Text(list)) => {
+            Some(list.split(|byte| *byte == b',').map(Vec::from).collect())
+        }
+        // Without `-l`, memcached listens everywhere.
+        ConfigValue::Unset => Some(vec![b"*".to_vec()]),
+        _ => None,
+    };
+    let Some((old, new)) = addresses(old).zip(addresses(new)) else { return false };
+    let is_everywhere =
+        |addresses: &[Vec<u8>]| addresses.iter().any(|address| address == b"*" || address == b"0.0.0.0");
+    !is_everywhere(&old) && (is_everywhere(&new) || old.iter().all(|address| new.contains(address)))
 }
 
 fn number(value: &ConfigValue) -> Option<i128> {
@@ -130,6 +149,12 @@ const MEMCACHED_HAZARDS: &[RiskyChange] = &[
         is_safe: limit_not_lowered,
         kind: Some(Risk::Eviction),
         warning: "if more memory is in use, items are evicted; compare `bytes` in `stats`",
+    },
+    RiskyChange {
+        settings: &["listen"],
+        is_safe: |old, new| !adds_addresses(old, new),
+        kind: Some(Risk::Exposure),
+        warning: MORE_ADDRESSES,
     },
     RiskyChange {
         settings: &["listen", "port", "udp-port"],
@@ -324,6 +349,12 @@ const HAZARDS: &[RiskyChange] = &[
         warning: "the server stops when a command from its primary fails; make sure that none does",
     },
     RiskyChange {
+        settings: &["bind"],
+        is_safe: |old, new| !adds_addresses(old, new),
+        kind: Some(Risk::Exposure),
+        warning: MORE_ADDRESSES,
+    },
+    RiskyChange {
         settings: &["bind", "bind-source-addr", "port", "rdma-bind", "rdma-port", "tls-port"],
         is_safe: was_closed,
         kind: Some(Risk::Lockout),
@@ -452,6 +483,21 @@ mod tests {
         for name in SENTINEL_HAZARDS.iter().flat_map(|hazard| hazard.settings) {
             assert!(sentinel::directive(Engine::Redis, name).is_some(), "{name}");
         }
+    }
+
+    #[test]
+    fn more_addresses_expose_a_server_and_fewer_lock_clients_out() {
+        let risk = |old: &str, new: &str| {
+            let [old, new] = [old, new]
+                .map(|text| ConfigValue::Known(Value::Addresses(text.split(' ').map(Vec::from).collect())));
+            setting_hazard(NodeKind::Server, &SettingKey::Setting("bind".to_owned()), &old, &new)
+                .unwrap()
+                .kind
+        };
+        assert_eq!(risk("127.0.0.1", "* -::*"), Some(Risk::Exposure));
+        assert_eq!(risk("127.0.0.1", "10.0.0.1 127.0.0.1"), Some(Risk::Exposure));
+        assert_eq!(risk("* -::*", "127.0.0.1"), Some(Risk::Lockout));
+        assert_eq!(risk("10.0.0.1", "10.0.0.2"), Some(Risk::Lockout));
     }
 
     #[test]

@@ -156,6 +156,8 @@ pub enum ComparedValue {
     Secret,
     /// A secret of a spec that is compared with another spec.
     Reference(SecretRef),
+    /// The role of a server that replicates from no other.
+    Primary,
     Absent,
     Unknown,
 }
@@ -173,6 +175,7 @@ impl fmt::Display for ComparedValue {
             ComparedValue::Text(text) => f.write_str(text),
             ComparedValue::Secret => f.write_str("(secret)"),
             ComparedValue::Reference(reference) => write!(f, "{reference}"),
+            ComparedValue::Primary => f.write_str("primary"),
             ComparedValue::Absent => f.write_str("(none)"),
             ComparedValue::Unknown => f.write_str("(unknown)"),
         }

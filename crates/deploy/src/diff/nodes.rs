@@ -51,7 +51,7 @@ impl<'m> NodePairs<'m> {
         let mut before = group(old, std::mem::take(&mut self.removed));
         for (key, mut nodes) in group(new, std::mem::take(&mut self.added)) {
             let same = before.get(&key).is_some_and(|other| {
-                let kind = |nodes: &[AnyNode<'m>]| nodes.first().map(std::mem::discriminant);
+                let kind = |nodes: &[AnyNode<'m>]| nodes.first().map(AnyNode::kind);
                 other.len() == nodes.len() && kind(other) == kind(&nodes)
             });
             match if same { before.remove(&key) } else { None } {

@@ -23,19 +23,24 @@ pub(super) enum RuntimePart {
     Ports,
     Network,
     Volumes,
+    Tmpfs,
+    #[strum(serialize = "read-only root")]
+    ReadOnlyRoot,
     Secrets,
 }
 
 type Side<'a> = (&'a Runtime, &'a Sources);
 
 impl RuntimePart {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Image,
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
         Self::Network,
         Self::Volumes,
+        Self::Tmpfs,
+        Self::ReadOnlyRoot,
         Self::Secrets,
     ];
 
@@ -95,6 +100,12 @@ impl RuntimePart {
                     mount.source.iter().map(text).chain([path])
                 })
                 .collect(),
+            Self::Tmpfs => mounts(Storage::Memory)
+                .map(|mount| Spanned::new(mount.path.display().to_string(), mount.span))
+                .collect(),
+            Self::ReadOnlyRoot => {
+                runtime.read_only_root.iter().map(|span| Spanned::new(String::new(), *span)).collect()
+            }
             Self::Secrets => mounts(Storage::Config)
                 .flat_map(|mount| &mount.source)
                 .chain(&runtime.secret_references)

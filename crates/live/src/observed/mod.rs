@@ -41,6 +41,8 @@ pub struct Observed {
     pub replication: Option<Replication>,
     pub counters: Counters,
     pub is_cluster_enabled: bool,
+    /// The names that its modules give themselves.
+    pub modules: Vec<String>,
     /// `None` if it was not requested.
     pub cluster: Option<ClusterView>,
     /// The primaries of a sentinel, by master name. `None` for other servers.
@@ -81,6 +83,7 @@ impl Observed {
             replication: Replication::from_rows(rows),
             counters: Counters::from_rows(rows),
             is_cluster_enabled: is("cluster_enabled", "1"),
+            modules: rows.0.keys().filter_map(|row| Some(row.strip_prefix(MODULE_ROW)?.to_owned())).collect(),
             cluster: None,
             monitored: None,
         }
@@ -134,10 +137,14 @@ impl Observed {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rows(pub(crate) BTreeMap<String, String>);
 
+const MODULE_ROW: &str = "module:name=";
+
 impl Rows {
     /// Splits the `name:value` lines of `INFO` or `CLUSTER INFO`.
     pub(crate) fn from_lines(text: &str) -> Self {
-        Rows::from_pairs(text.lines().filter_map(|line| line.split_once(':')))
+        // Each module has a line `module:name=NAME,…`, which is kept as the row `module:name=NAME`.
+        let separator = |line: &str| if line.starts_with(MODULE_ROW) { ',' } else { ':' };
+        Rows::from_pairs(text.lines().filter_map(|line| line.split_once(separator(line))))
     }
 
     /// Splits a value such as `keys=10,expires=3`.

@@ -119,6 +119,7 @@ impl MergedConfig {
     ) {
         let name = resolved.name().to_owned();
         let Some(parsed) = parsed else {
+            self.settings.record_dropped(&name, raw.span);
             self.invalid_settings.insert(name);
             return;
         };
@@ -187,6 +188,7 @@ pub(super) fn merge_config(
         let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
             Ok(resolved) => resolved,
             Err(name) => {
+                merged.settings.record_dropped(&name, entry.name.span);
                 merged.invalid_settings.insert(name);
                 continue;
             }

@@ -35,6 +35,8 @@ pub struct ServerConfig {
     pub users: Users,
     /// The modules that its image or build loads without a `loadmodule` line, by name. `None` if they are not known.
     pub bundled_modules: Option<BTreeSet<String>>,
+    /// The modules that a running server lists, by the names that they give themselves.
+    running_modules: Option<BTreeSet<String>>,
     entries: BTreeMap<SettingKey, ConfigEntry>,
     rest: Rest,
 }
@@ -60,6 +62,7 @@ impl ServerConfig {
             target,
             users: Users::default(),
             bundled_modules: Some(BTreeSet::new()),
+            running_modules: None,
             entries: BTreeMap::new(),
             rest: Rest::Defaults,
         }

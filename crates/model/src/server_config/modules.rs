@@ -9,7 +9,10 @@ use super::{ConfigValue, ServerConfig, SettingKey, UnknownValue};
 
 pub(super) const LOADMODULE: &str = "loadmodule";
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Redis 8 and Valkey 9.1 list these, but they are part of the binary.
+const BUILT_IN: [&str; 2] = ["lua", "vectorset"];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Module {
     /// The path and the arguments of its `loadmodule` line. `None` if the image or the build loads it. The arguments
     /// may be passwords.
@@ -29,6 +32,17 @@ pub struct ModuleDifference {
 }
 
 impl ServerConfig {
+    /// Records the modules that a running server lists in INFO.
+    pub fn set_running_modules<'n>(&mut self, names: impl Iterator<Item = &'n str>) {
+        self.running_modules =
+            Some(names.filter(|name| !BUILT_IN.contains(name)).map(str::to_owned).collect());
+    }
+
+    /// The modules that a running server has loaded, except those of its binary. Empty for other configurations.
+    pub fn running_modules(&self) -> impl Iterator<Item = &str> {
+        self.running_modules.iter().flatten().map(String::as_str)
+    }
+
     /// The modules of its `loadmodule` lines, by name. `None` if the lines are not known.
     fn loaded_modules(&self) -> Option<BTreeMap<String, Module>> {
         let entry = self.get(&SettingKey::Setting(LOADMODULE.to_owned()));
@@ -55,15 +69,14 @@ impl ServerConfig {
 
 /// What is unknown on one side is not compared.
 pub(super) fn compare_modules(old: &ServerConfig, new: &ServerConfig) -> Vec<ModuleDifference> {
+    if let Some(running) = &old.running_modules {
+        return compare_running(running, new);
+    }
     let (mut before, mut after) = old.loaded_modules().zip(new.loaded_modules()).unwrap_or_default();
     if let (Some(old), Some(new)) = (&old.bundled_modules, &new.bundled_modules) {
         for (names, modules) in [(old, &mut before), (new, &mut after)] {
             for name in names {
-                modules.entry(name.clone()).or_insert(Module {
-                    line: None,
-                    span: None,
-                    is_confidential: false,
-                });
+                modules.entry(name.clone()).or_default();
             }
         }
     }
@@ -76,4 +89,22 @@ pub(super) fn compare_modules(old: &ServerConfig, new: &ServerConfig) -> Vec<Mod
         }
     }
     differences
+}
+
+/// A module's own name is not that of its file, so only their numbers can be compared.
+fn compare_running(running: &BTreeSet<String>, new: &ServerConfig) -> Vec<ModuleDifference> {
+    let Some(declared) = new.loaded_modules() else { return Vec::new() };
+    let lost = |name| ModuleDifference { name, old: Some(Module::default()), new: None };
+    if running.is_empty() {
+        let missing = |(name, module)| ModuleDifference { name, old: None, new: Some(module) };
+        return declared.into_iter().map(missing).collect();
+    }
+    // An included file may load more.
+    let has_include = new.entry(&SettingKey::Setting("include".to_owned())).is_some();
+    let Some(bundled) = new.bundled_modules.as_ref().filter(|_| !has_include) else { return Vec::new() };
+    match declared.len() + bundled.len() {
+        0 => running.iter().cloned().map(lost).collect(),
+        count if count < running.len() => vec![lost(Vec::from_iter(running.clone()).join(" or "))],
+        _ => Vec::new(),
+    }
 }

@@ -103,6 +103,21 @@ fn a_module_is_identified_by_its_file() {
 }
 
 #[test]
+fn a_running_module_that_no_line_loads_is_lost() {
+    let target = target(Engine::Redis, "8.0.2");
+    let lost = |running: &[&str], lines: &[(&str, &str)]| -> Vec<String> {
+        let mut server = ServerConfig::from_config_get(target, &BTreeMap::new());
+        server.set_running_modules(running.iter().copied());
+        let differences = compare(&server, &written(target, lines)).modules.into_iter();
+        differences.filter(|module| module.new.is_none()).map(|module| module.name).collect()
+    };
+    let search = [("loadmodule", "/a/redisearch.so")];
+    assert_eq!(lost(&["ft", "vectorset"], &[]), ["ft"]);
+    assert_eq!(lost(&["ft", "vectorset"], &search), [""; 0]);
+    assert_eq!(lost(&["ft", "graph"], &search), ["ft or graph"]);
+}
+
+#[test]
 fn debug_output_has_no_passwords() {
     let names = ["requirepass", "ldap.password", "logfile"];
     let rows = names.into_iter().map(|name| (name.to_owned(), b"hunter2".to_vec())).collect();

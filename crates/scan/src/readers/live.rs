@@ -85,7 +85,13 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
             format!("cannot read its users: {reason}"),
         )
     });
-    settings.into_iter().chain(users).collect()
+    // INFO does not have their files.
+    let modules = config.running_modules().map(|name| {
+        let reason =
+            format!("it has loaded the module `{}`, which needs a `loadmodule` line", name.escape_debug());
+        Unknown::new(UnknownScope::Setting("loadmodule".to_owned()), span, reason)
+    });
+    settings.into_iter().chain(users).chain(modules).collect()
 }
 
 /// What a running server reports besides its settings.

@@ -19,7 +19,7 @@ impl ObservedServer<'_> {
     /// The role that it reports, for the report.
     fn live_role(&self, role: &Role) -> ComparedValue {
         let Some(upstream) = self.reported.observed.upstream() else {
-            return ComparedValue::Text("primary".to_owned());
+            return ComparedValue::Primary;
         };
         let state = if is_disconnected(role) { ", link down" } else { "" };
         ComparedValue::Text(format!("replica of {} {}{state}", upstream.host, upstream.port))

@@ -78,7 +78,9 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
 fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
     let text = |value: &ComparedValue| match value {
         ComparedValue::Text(text) => Some(text.clone()),
-        ComparedValue::Secret | ComparedValue::Reference(_) => Some(value.to_string()),
+        ComparedValue::Secret | ComparedValue::Reference(_) | ComparedValue::Primary => {
+            Some(value.to_string())
+        }
         ComparedValue::Absent | ComparedValue::Unknown => None,
     };
     let location = change.span.map(|span| sources.locate(span));

@@ -261,8 +261,9 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
 /// Servers that became the primary of their deployment, through a failover or by hand.
 fn new_primaries(report: &DriftReport<'_>) -> Vec<String> {
     let is_new_primary = |change: &Change| {
-        let is_primary = matches!(&change.live, ComparedValue::Text(role) if role == "primary");
-        is_expected(report, change) && change.subject == Subject::Role && is_primary
+        is_expected(report, change)
+            && change.subject == Subject::Role
+            && change.live == ComparedValue::Primary
     };
     let nodes = report.nodes.iter().filter(|node| node.differences().iter().any(is_new_primary));
     nodes.map(|node| format!("{} is the primary now", node.node.name())).collect()

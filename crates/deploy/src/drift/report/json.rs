@@ -98,6 +98,7 @@ fn value(value: &ComparedValue) -> ValueJson<'_> {
     match value {
         ComparedValue::Text(text) => ValueJson { kind: "text", text: Some(text) },
         ComparedValue::Secret | ComparedValue::Reference(_) => ValueJson { kind: "secret", text: None },
+        ComparedValue::Primary => ValueJson { kind: "text", text: Some("primary") },
         ComparedValue::Absent => ValueJson { kind: "absent", text: None },
         ComparedValue::Unknown => ValueJson { kind: "unknown", text: None },
     }

@@ -131,7 +131,8 @@ impl Fixture {
         let failover = Change {
             subject: Subject::Role,
             note: Some("the initial primary was cache-a1; a failover or a command has changed it".to_owned()),
-            ..setting("", ChangeClass::Expected, "replica of 10.0.1.11 6379", "primary")
+            live: ComparedValue::Primary,
+            ..setting("", ChangeClass::Expected, "replica of 10.0.1.11 6379", "")
         };
         let unreadable = Change {
             subject: Subject::User("*".to_owned()),

@@ -1,0 +1,3 @@
+services:
+  kv:
+    image: memcached:1.6
