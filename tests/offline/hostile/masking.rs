@@ -77,5 +77,8 @@ fn diff_shows_passwords_as_references() {
     }
     let output = checkout.command("", "diff old.toml new.toml --format json").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(text.contains("\"env:OLD\"") && text.contains("\"env:NEW (hashed)\""), "{output:?}");
+    assert!(
+        text.contains("loses 1 password (env:OLD)") && text.contains("gains 1 password (env:NEW)"),
+        "{output:?}"
+    );
 }

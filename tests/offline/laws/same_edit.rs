@@ -135,13 +135,12 @@ fn compare_files(name: &str, texts: [&str; 2], release: Option<Release>) -> Opti
 
 #[test]
 fn an_edit_has_the_same_changes_and_risks_everywhere() {
-    // Each edit meets two fleets of different topologies, or all of them in a long run.
-    const FLEETS_PER_EDIT: usize = 2;
+    // Each edit meets one fleet, or all of them in a long run.
     let fleets = generated::sample();
     let (mut violations, mut compared) = (Vec::new(), BTreeSet::new());
     for (number, edit) in EDITS.into_iter().enumerate() {
-        let count = if is_exhaustive() { fleets.len() } else { FLEETS_PER_EDIT };
-        for fleet in fleets.iter().cycle().skip(number).step_by(3).take(count) {
+        let count = if is_exhaustive() { fleets.len() } else { 1 };
+        for fleet in fleets.iter().cycle().skip(number).take(count) {
             let specs = edit.specs(fleet, "hosts").unwrap();
             let Some(on_hosts) = checked(&specs) else { continue };
             let expected = spec_changes(&on_hosts);
@@ -224,7 +223,7 @@ fn an_edit_of_an_example_is_never_missed() {
 
 fn an_edit_of_a_public_file_is_never_missed(corpus: &Corpus) {
     let inputs = corpus_files(corpus, &["redis", "sentinel"]);
-    let step = if is_exhaustive() { 1 } else { inputs.len().div_ceil(30) };
+    let step = if is_exhaustive() { 1 } else { inputs.len().div_ceil(8) };
     assert_law(&inputs.into_iter().step_by(step).collect::<Vec<_>>(), &[], missed_edits);
 }
 

@@ -103,6 +103,10 @@ impl SettingComparison<'_> {
                 "servers report the directory with symbolic links resolved: if this is a link to it, declare the \
                  directory itself",
             ),
+            // It depends on the engine, the name and the port, so the user may not know that it changes.
+            "dir" if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
+                change.note("stop the server and move the old directory there, or keep it with `data-dir`")
+            }
             name if REPLICATION_LOGIN.contains(&name) && !self.is_running() && change.hazard.is_none() => change
                 .note("the primary must accept this login first: let all servers accept both, then change this"),
             _ => change,

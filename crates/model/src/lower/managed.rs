@@ -9,7 +9,7 @@ use cachewright_servers::catalog::managed::{
     ManagedService, NodeType, Parameter, ParameterChange, ServiceVersion,
 };
 use cachewright_servers::catalog::{Directive, Engine, VersionRange, directive};
-use cachewright_servers::value::{Value, format_size_rounded, parse_config_get};
+use cachewright_servers::value::{Defaults, Value, format_size_rounded, parse_config_get};
 
 use super::Lowering;
 use crate::managed::{Managed, PROPERTY_SETTINGS, ParameterFamily, ParameterValue, Persistence, Property};
@@ -324,7 +324,15 @@ impl Translation<'_> {
             (name, _) if has_persistence && PROPERTY_SETTINGS.contains(&name) => true,
             (_, SettingValue::Value(Value::Save(points))) => points.is_empty(),
             (_, SettingValue::Value(Value::OutputLimits(limits))) => {
-                limits.replica.is_none() && self.family.parameters.iter().any(is_output_limit)
+                // Parsing gives the classes that a spec leaves out their defaults.
+                let defaults =
+                    Defaults::for_versions(self.deployment.target, self.deployment.target.versions);
+                let default = match setting.directive.and_then(|directive| defaults.get(directive)) {
+                    Some(Value::OutputLimits(default)) => default.replica,
+                    _ => None,
+                };
+                (limits.replica.is_none() || limits.replica == default)
+                    && self.family.parameters.iter().any(is_output_limit)
             }
             _ => self.family.parameters.iter().any(is_parameter),
         }

@@ -1,17 +1,26 @@
 //! The value of one setting on one server, and where it came from.
 
+use std::fmt;
+
 use cachewright_diagnostic::Span;
 use cachewright_servers::value::Value;
 
 use crate::spec::SecretRef;
 use crate::{Derivation, Secret};
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
     pub value: ConfigValue,
     pub origin: ValueOrigin,
     /// Whether the value must not be shown although the setting is no password, because it may contain one.
     pub is_confidential: bool,
+}
+
+impl fmt::Debug for ConfigEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value: &dyn fmt::Debug = if self.is_confidential { &"(confidential)" } else { &self.value };
+        f.debug_tuple("ConfigEntry").field(value).field(&self.origin).finish()
+    }
 }
 
 impl ConfigEntry {

@@ -73,8 +73,8 @@ impl ServerConfig {
                 let written =
                     self.entry(&key).map(|entry| entry.origin).filter(|origin| origin.is_configured());
                 self.set(key, vec![limits], written.unwrap_or(origin));
-            } else if parameter.directive.is_some() {
-                self.set_printed(name, text.as_bytes(), origin);
+            } else if let Some(directive) = parameter.directive {
+                self.set_printed(directive.name, text.as_bytes(), origin);
             } else {
                 self.set(
                     SettingKey::Setting(name.to_owned()),
