@@ -134,6 +134,7 @@ fn compare_files(name: &str, texts: [&str; 2], release: Option<Release>) -> Opti
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn an_edit_has_the_same_changes_and_risks_everywhere() {
     // Each edit meets one fleet, or all of them in a long run.
     let fleets = generated::sample();
@@ -210,6 +211,12 @@ fn missed_edits(input: &Input) -> Vec<String> {
     violations
 }
 
+/// Each input is imported six times, so only a long run takes all of them.
+fn sample(inputs: Vec<Input>) -> Vec<Input> {
+    let step = if is_exhaustive() { 1 } else { inputs.len().div_ceil(6) };
+    inputs.into_iter().step_by(step).collect()
+}
+
 fn is_conf(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "conf")
 }
@@ -218,13 +225,11 @@ fn is_conf(path: &Path) -> bool {
 fn an_edit_of_an_example_is_never_missed() {
     let mut inputs = existing_files();
     inputs.retain(|input| is_conf(&input.path));
-    assert_law(&inputs, &[], missed_edits);
+    assert_law(&sample(inputs), &[], missed_edits);
 }
 
 fn an_edit_of_a_public_file_is_never_missed(corpus: &Corpus) {
-    let inputs = corpus_files(corpus, &["redis", "sentinel"]);
-    let step = if is_exhaustive() { 1 } else { inputs.len().div_ceil(8) };
-    assert_law(&inputs.into_iter().step_by(step).collect::<Vec<_>>(), &[], missed_edits);
+    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"])), &[], missed_edits);
 }
 
 cachewright_test_servers::corpus_tests!(an_edit_of_a_public_file_is_never_missed);
