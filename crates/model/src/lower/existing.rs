@@ -407,8 +407,9 @@ fn group_sentinel_lines<'a>(
             line.args = rest;
         }
         let facts = known.and_then(|known| known.revisions_in(target.versions).last());
-        let has_extra_args = facts.is_some_and(|facts| line.args.len() > facts.args.len());
-        if has_extra_args || known.is_some_and(|known| known.owner == SettingOwner::Server) {
+        let has_wrong_args =
+            facts.is_some_and(|facts| line.args.is_empty() || line.args.len() > facts.args.len());
+        if has_wrong_args || known.is_some_and(|known| known.owner == SettingOwner::Server) {
             continue;
         }
         let settings = match primary {

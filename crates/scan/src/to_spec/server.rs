@@ -12,7 +12,7 @@ use cachewright_servers::value::{args_to_spec_string, format_size, takes_list};
 use cachewright_servers::{catalog, text};
 
 use super::secrets::ImportedSecrets;
-use super::{ConfigKind, ExistingServer, args_span, source_span};
+use super::{ConfigKind, ExistingServer, args_span, same_value, source_span};
 
 /// The `config` and `users` tables of a deployment.
 #[derive(Debug, Default)]
@@ -112,10 +112,17 @@ impl ServerTables {
                 AclRule::AddPassword(password) => {
                     passwords.push(secrets.reference(&password.0, &password_variable(&name), span));
                 }
+                AclRule::RemovePassword(password) => {
+                    let removed = secrets.reference(&password.0, &password_variable(&name), span);
+                    passwords.retain(|other: &RawNode| !same_value(&other.value, &removed.value));
+                }
                 AclRule::AddHash(hash) => passwords.push(hash_reference(&hash.0, &name, span, secrets)),
                 rule => {
                     if matches!(rule, AclRule::ResetPass | AclRule::Reset | AclRule::NoPass) {
                         passwords.clear();
+                    }
+                    if *rule == AclRule::Reset {
+                        enabled = None;
                     }
                     let text = write_rule(rule).unwrap_or_default();
                     rules.push(RawNode {
