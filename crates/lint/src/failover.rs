@@ -121,7 +121,7 @@ impl<'m> ReplicationGroupsByHost<'m> {
 
 /// Every node that is or can become a primary, with the number of replicas that it then has.
 pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)> {
-    if matches!(deployment.topology, Topology::Standalone) {
+    if deployment.is_standalone() {
         return deployment.nodes.iter().map(|node| (node, 0)).collect();
     }
     let candidates_in = |(primary, replicas): (usize, Vec<usize>)| {

@@ -61,8 +61,8 @@ impl<'m> HostedServer<'m> {
         let runtime = model.runtime.as_ref()?;
         // The deployments of a sentinel's model are those that it monitors.
         let program = match (model.sentinel_sets().next(), model.servers().next()) {
-            (Some(set), _) => Program::Sentinel(EffectiveConfig::new(set, set.nodes.first()?)),
-            (_, Some(own)) => Program::Redis(EffectiveConfig::new(own, own.nodes.first()?)),
+            (Some(set), _) => Program::Sentinel(set.config_for(set.nodes.first()?)),
+            (_, Some(own)) => Program::Redis(own.config_for(own.nodes.first()?)),
             _ => Program::Memcached(MemcachedServer::all(model).next()?),
         };
         Some(HostedServer { model, runtime, program })

@@ -112,11 +112,7 @@ impl<'m> AnyNode<'m> {
 
     /// `None` for memcached.
     pub fn config(&self) -> Option<EffectiveConfig<'m>> {
-        if self.deployment.is_memcached() {
-            None
-        } else {
-            Some(EffectiveConfig::new(self.deployment, self.node))
-        }
+        if self.deployment.is_memcached() { None } else { Some(self.deployment.config_for(self.node)) }
     }
 
     /// The ports that it accepts clients on, starting with [`Node::port`].
@@ -128,10 +124,6 @@ impl<'m> AnyNode<'m> {
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.
     pub fn group_dir(&self) -> String {
         self.deployment.dir_name()
-    }
-
-    pub fn node(&self) -> &'m Node {
-        self.node
     }
 
     /// The name within its deployment or sentinel set.

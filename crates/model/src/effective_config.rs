@@ -13,7 +13,7 @@ pub const OUTPUT_LIMITS: &str = "client-output-buffer-limit";
 /// These read the directives of redis.conf, so they are for servers and sentinels.
 impl Deployment {
     pub fn config_for<'m>(&'m self, node: &'m Node) -> EffectiveConfig<'m> {
-        EffectiveConfig::new(self, node)
+        EffectiveConfig { deployment: self, node, defaults: self.defaults() }
     }
 
     /// The configuration of each node.
@@ -64,10 +64,6 @@ pub struct EffectiveConfig<'m> {
 }
 
 impl<'m> EffectiveConfig<'m> {
-    pub fn new(deployment: &'m Deployment, node: &'m Node) -> Self {
-        EffectiveConfig { deployment, node, defaults: deployment.defaults() }
-    }
-
     /// Looks up an explicit or derived setting by any of the directive's aliases.
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
         // Settings of modules are not in the catalog.

@@ -13,7 +13,7 @@
 //! use std::path::Path;
 //!
 //! use cachewright_diagnostic::Diagnostics;
-//! use cachewright_model::{EffectiveConfig, lower_layers, spec};
+//! use cachewright_model::{lower_layers, spec};
 //!
 //! let text = r#"
 //!     format = 1
@@ -33,7 +33,7 @@
 //! assert!(!diagnostics.has_errors());
 //!
 //! let sessions = &model.deployments[0];
-//! let config = EffectiveConfig::new(sessions, &sessions.nodes[0]);
+//! let config = sessions.config_for(&sessions.nodes[0]);
 //! assert_eq!(config.bytes("maxmemory"), Some(1 << 30));
 //! assert_eq!(config.enum_value("maxmemory-policy"), Some("noeviction"));
 //! ```

@@ -5,7 +5,7 @@ use cachewright_servers::catalog;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ParameterChange, ServiceVersion};
 use cachewright_servers::catalog::{Directive, Engine, Version};
 
-use super::{Deployment, EffectiveConfig, Setting, User};
+use super::{Deployment, Setting, User};
 use crate::spec::SecretRef;
 
 #[derive(Debug, Clone)]
@@ -176,7 +176,7 @@ impl Deployment {
         if self.is_essentials() {
             return None;
         }
-        let bytes = EffectiveConfig::new(self, self.nodes.first()?).bytes("maxmemory")?;
+        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
         let total = u128::from(bytes) * self.primary_count() as u128;
         // `import` rounds up to whole megabytes for each shard, which must not add a tenth.
         let tenths =

@@ -1,7 +1,7 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
 use cachewright_model::spec::{McpSpec, SecretRef};
-use cachewright_model::{AnyNode, Deployment, Model, NodeKind, Topology};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind};
 use serde_json::{Value, json};
 
 use super::renderer::Renderer;
@@ -89,7 +89,7 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
         "never_evicts": has_policy("noeviction"),
         "evicts_only_expiring": has_policy("volatile"),
         "persists": nodes().any(|node| node.persists() == Some(true)),
-        "cluster": matches!(deployment.topology, Topology::Cluster { .. }),
+        "cluster": deployment.in_cluster(),
         "max_clients": min_positive("maxclients").unwrap_or(DEFAULT_MAX_CLIENTS),
         "max_lag": min_positive("min-replicas-max-lag").unwrap_or(DEFAULT_MAX_LAG_SECONDS),
         "replicas": replicas,
@@ -116,7 +116,7 @@ fn mcp_config(model: &Model, spec: &McpSpec) -> Value {
             "--username",
             &user.name,
         ];
-        if matches!(deployment.topology, Topology::Cluster { .. }) {
+        if deployment.in_cluster() {
             args.push("--cluster-mode");
         }
         if let Some(tls) = node.tls() {

@@ -57,11 +57,11 @@ impl NodeLayout {
         let dirs = node_dirs(model, node);
         let path = |name| match config {
             Some(config) => config.text(name),
-            None => node.node().overrides.get(name)?.first_arg(),
+            None => node.setting(name)?.first_arg(),
         };
         let files = FILE_SETTINGS.into_iter().filter_map(path);
         NodeLayout {
-            unit: unit_name(&kind, node.group_name(), node.node().port),
+            unit: unit_name(&kind, node.group_name(), node.node.port),
             install_dir: format!("{}/{}", node.service().install_dir, node.id()),
             // systemd starts services in `/`.
             data_dir: config.map(|config| normalize("/", config.text("dir").unwrap_or("/"))),

@@ -218,7 +218,7 @@ impl<'a> Fleet<'a> {
         let address = self.observed(&group.name, name).zip(self.deployment(&group.name)).and_then(
             |(server, deployment)| {
                 let port = match server.node {
-                    Some(node) => deployment.replication_port(node.node()),
+                    Some(node) => deployment.replication_port(node.node),
                     None if deployment.tls.is_some_and(|tls| tls.replication) => {
                         *server.addresses.ports.last()?
                     }
@@ -360,7 +360,7 @@ impl<'a> Fleet<'a> {
         let declared = server
             .node
             .zip(self.deployment(&group.name))
-            .map(|(node, deployment)| meet_address(deployment, node.node()));
+            .map(|(node, deployment)| meet_address(deployment, node.node));
         let announced = declared.as_ref().and_then(|declared| declared.address.as_ref());
         let ip = announced
             .into_iter()

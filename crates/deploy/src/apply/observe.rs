@@ -114,7 +114,7 @@ impl Probe<'_> {
             let runs_as_declared =
                 on_host.is_some_and(|host| host.unit == UnitState::Active && !host.has_old_stamp);
             let without_napi_ids = self.without_napi_ids
-                || runs_as_declared && node.node.node().overrides.get("napi-ids").is_none();
+                || runs_as_declared && node.node.node.overrides.get("napi-ids").is_none();
             match ways {
                 Ok(ways) => Probe { without_napi_ids, ..self }.read(&node.node, ways, tunnel_host),
                 Err(error) => Ok((NodeState::Unknown(error.clone()), None)),
@@ -188,7 +188,7 @@ impl<'a> Fleet<'a> {
             }
         }
 
-        let plain = Address { port: node.node.node().port, ..base.address.clone() };
+        let plain = Address { port: node.node.node.port, ..base.address.clone() };
         // The TLS port may be new.
         let plain = (plain.port != node.node.client_port()).then(|| ConnectOptions {
             address: plain,
@@ -246,7 +246,7 @@ impl<'a> Fleet<'a> {
         let results = in_parallel(&due, self.access.concurrency, |(node, ways)| {
             let is_direct = overrides.contains_key(&declared_address(model, &node.node).to_string());
             let is_same = |server: &&ObservedNode<'_>| {
-                server.node.is_some_and(|other| std::ptr::eq(other.node(), node.node.node()))
+                server.node.is_some_and(|other| std::ptr::eq(other.node, node.node.node))
             };
             probe.declared(node, ways, is_direct, previous.iter().find(is_same))
         });

@@ -8,8 +8,8 @@ use cachewright_live::ServerState;
 use cachewright_model::spec::Survives;
 use cachewright_model::users::{Account, Users, UsersOrigin};
 use cachewright_model::{
-    AnyNode, Deployment, EffectiveConfig, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig,
-    SettingKey, Topology, ValueOrigin,
+    AnyNode, Deployment, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig, SettingKey,
+    ValueOrigin,
 };
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
@@ -43,7 +43,7 @@ impl<'d> Cache<'d> {
     }
 
     fn maxmemory(self) -> Option<u64> {
-        EffectiveConfig::new(self.deployment, self.deployment.nodes.first()?).bytes("maxmemory")
+        self.deployment.config_for(self.deployment.nodes.first()?).bytes("maxmemory")
     }
 
     /// The value for a report, and where the spec sets it. `None` if the service chooses it, or does not have it.
@@ -53,7 +53,7 @@ impl<'d> Cache<'d> {
         let switch = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
         let id = |id: Spanned<i64>| (id.value.to_string(), Some(id.span));
         let survives = spec.survives.map(|survives| survives.span);
-        let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        let is_cluster = deployment.in_cluster();
         let platform = deployment.platform();
         if !platform.has(property) {
             return None;

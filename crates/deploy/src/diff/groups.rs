@@ -32,7 +32,7 @@ fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Cha
     if live == wanted {
         return None;
     }
-    let is_cluster = |deployment: &Deployment| matches!(deployment.topology, Topology::Cluster { .. });
+    let is_cluster = |deployment: &Deployment| deployment.in_cluster();
     let advice = "set up a new deployment next to this one, copy the data, and move the clients";
     let action = (is_cluster(previous) || is_cluster(deployment)).then(|| Action::Manual(advice.to_owned()));
     let [live, wanted] = [live, wanted].map(|name| ComparedValue::Text(name.to_owned()));

@@ -69,7 +69,7 @@ impl<'m> NodePairs<'m> {
 }
 
 fn port(node: &AnyNode<'_>) -> u16 {
-    node.node().port
+    node.node.port
 }
 
 pub(super) fn rename_change(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {

@@ -1,6 +1,6 @@
 //! What an edit costs on platforms other than hosts.
 
-use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_model::{AnyNode, Model};
 use cachewright_platforms::{backend, image};
 
 use crate::change::managed::{self, OldSide, replacement};
@@ -53,7 +53,7 @@ pub(super) fn group_changes(old: (&Model, &AnyNode<'_>), new: (&Model, &AnyNode<
             return (managed::compare(before, after, OldSide::Spec), true);
         }
         let (from, to) = (before.primary_count(), after.primary_count());
-        if from != to && matches!(after.topology, Topology::Cluster { .. }) {
+        if from != to && after.in_cluster() {
             let note = if to > from {
                 "new shards start empty: give them slots with `cachewright apply --no-ssh`"
             } else {

@@ -160,7 +160,7 @@ impl LocalFleet {
                 rewriter.group(group, &node, binaries);
                 let of_managed = node.platform().is_managed().then(|| "/data".to_owned());
                 if let Some(dir) = of_managed.or(NodeLayout::new(model, &node).data_dir) {
-                    let (address, span) = (self.address(&model.host(node.host()).address), node.node().span);
+                    let (address, span) = (self.address(&model.host(node.host()).address), node.node.span);
                     let own =
                         subtable(group, "nodes", span).and_then(|nodes| subtable(nodes, &node.id().0, span));
                     let dir = format!("data/{address}{dir}");

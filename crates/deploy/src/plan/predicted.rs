@@ -57,7 +57,7 @@ pub(crate) fn moved_slots(old: &Model, new: &Model, cluster: &str) -> usize {
 type NodeAddress<'m> = (&'m str, u16);
 
 fn address<'m>(model: &'m Model, node: &AnyNode<'m>) -> NodeAddress<'m> {
-    (model.host(node.host()).address.as_str(), node.node().port)
+    (model.host(node.host()).address.as_str(), node.node.port)
 }
 
 fn by_address(model: &Model) -> BTreeMap<NodeAddress<'_>, AnyNode<'_>> {

@@ -111,8 +111,8 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
     if tls.has_plain_port {
         return diagnostics;
     }
-    let has_replicas = deployment.nodes.len() > 1 && !matches!(deployment.topology, Topology::Standalone);
-    let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let has_replicas = deployment.nodes.len() > 1 && !deployment.is_standalone();
+    let in_cluster = deployment.in_cluster();
     let flags = [
         (spec.replication.filter(|flag| !flag.value && has_replicas), "replication", "replicas would"),
         (spec.cluster_bus.filter(|flag| !flag.value && in_cluster), "cluster-bus", "the nodes would"),

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use cachewright_model::spec::{DataType, Sizes, Strategy};
-use cachewright_model::{Keyspace, Model, Topology};
+use cachewright_model::{Keyspace, Model};
 use cachewright_servers::catalog::Feature;
 
 use crate::rule;
@@ -36,10 +36,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if let Some(waits) = keyspace.spec.wait_for_replica.filter(|waits| waits.value && has_no_replicas) {
             report(waits.span, "waits for a replica, but there is none", "remove it, or add replicas");
         }
-        if keyspace.is_cached()
-            && matches!(deployment.topology, Topology::Standalone)
-            && deployment.nodes.len() > 1
-        {
+        if keyspace.is_cached() && deployment.is_standalone() && deployment.nodes.len() > 1 {
             let help = "use a cluster to spread its keys, or write `strategy = \"none\"`";
             report(keyspace.deployment.span, "is on several independent servers", help);
         }

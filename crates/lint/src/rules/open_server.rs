@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_model::{Deployment, Model, Node};
 
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
@@ -90,7 +90,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
 fn auth_help(deployment: &Deployment) -> &'static str {
     if deployment.spec.users.declares(DEFAULT_USER) {
         "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
-    } else if matches!(deployment.topology, Topology::Standalone) {
+    } else if deployment.is_standalone() {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
     } else {
         "declare `users` and `replication`, or one password for everyone: `replication = { password = { env = \"…\" } }`"

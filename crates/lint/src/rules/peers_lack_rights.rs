@@ -67,7 +67,7 @@ fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
 /// The peers that log in to the servers of a deployment, as far as their users are known.
 fn logins_of_peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let has_known_peers = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
+    let has_known_peers = !deployment.is_standalone() && !unmanaged_users;
     let mut logins = Vec::new();
     if has_known_peers {
         logins.extend(login_of_replicas(deployment));

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::peers::{Link, LinkKind, Network};
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Deployment, Model};
 
 use crate::access::{Reachability, address_reachability};
 use crate::rule;
@@ -50,8 +50,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     if !tls.has_plain_port || !spans_machines {
         return diagnostics;
     }
-    let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-    let replicates = !matches!(deployment.topology, Topology::Standalone);
+    let in_cluster = deployment.in_cluster();
+    let replicates = !deployment.is_standalone();
     let flags = [
         (
             spec.replication.filter(|flag| !flag.value && replicates),

@@ -31,9 +31,7 @@ fn check_links(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
-    let has_peers = |deployment: &&Deployment| {
-        deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
-    };
+    let has_peers = |deployment: &&Deployment| deployment.has_replicas() || deployment.in_cluster();
     for deployment in model.servers().filter(has_peers) {
         let renames = |server: &EffectiveConfig<'_>| {
             let hidden = hidden_commands(deployment, &renamed(server));
@@ -86,7 +84,7 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
     let logs_in = deployment.configs().any(|server| server.setting("masterauth").is_some_and(is_non_empty));
     let has_replicas = deployment.has_replicas();
     let needed_by_replicas = |(old, _): &CommandRename| has_replicas && is_needed_by_replicas(old, logs_in);
-    let cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let cluster = deployment.in_cluster();
     let needed_by_script = |(old, _): &CommandRename| {
         SCRIPT_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
     };
@@ -150,7 +148,7 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
             "the script cannot form the cluster, and clients cannot find out which node has which slots"
                 .to_owned(),
         ),
-        (None, None, Some(script)) if matches!(deployment.topology, Topology::Cluster { .. }) => (
+        (None, None, Some(script)) if deployment.in_cluster() => (
             format!("`{SETTING}` hides {} of {subject} from bootstrap.sh", commands(script)),
             "the script cannot find out the role of any node, and stops".to_owned(),
         ),

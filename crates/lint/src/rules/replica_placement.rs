@@ -3,7 +3,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, builtin, quoted_list};
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_model::{Deployment, Model, Node};
 
 use crate::rule;
 
@@ -14,7 +14,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid_settings.contains("survives");
-        let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        let is_cluster = deployment.in_cluster();
         if !intended && !is_cluster && (can_declare_intent(model) || spans_known_machines(model, deployment))
         {
             diagnostics.extend(check_deployment(model, deployment));

@@ -1,7 +1,7 @@
 //! Detects a cluster in which only some nodes are pinned, so that the others can move when the spec changes.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{Model, Topology};
+use cachewright_model::Model;
 
 use crate::rule;
 
@@ -10,7 +10,7 @@ rule!("unpinned-node", group: Topology, level: Warning, enabled: ByDefault, need
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         let pins = &deployment.spec.pins;
-        let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        let in_cluster = deployment.in_cluster();
         if !in_cluster || !deployment.all_nodes_resolved {
             continue;
         }

@@ -15,9 +15,7 @@ use super::Lowering;
 use crate::managed::{Managed, PROPERTY_SETTINGS, ParameterFamily, ParameterValue, Persistence, Property};
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
-use crate::{
-    Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, Setting, SettingValue, Topology,
-};
+use crate::{Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, Setting, SettingValue};
 
 /// Fails with the versions that the service has.
 pub fn service_version(
@@ -86,7 +84,7 @@ pub(super) fn lower(
     let Some(node) = deployment.nodes.first() else { return };
     let mut translation = Translation {
         deployment,
-        config: EffectiveConfig::new(deployment, node),
+        config: deployment.config_for(node),
         family: lowering.facts.family(service, &version.family),
         version,
         fixed: Vec::new(),
@@ -102,7 +100,7 @@ pub(super) fn lower(
 
     let shards = deployment.primary_count().max(1);
     let replicas = deployment.nodes.len() / shards - 1;
-    let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let is_cluster = deployment.in_cluster();
     let is_unprotected = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
     let keeps_nothing =
         deployment.is_cache() || translation.config.save_points().is_some_and(<[_]>::is_empty);

@@ -34,7 +34,7 @@ impl Peer {
     }
 
     pub fn config(&self) -> EffectiveConfig<'_> {
-        EffectiveConfig::new(&self.deployment, self.node())
+        self.deployment.config_for(self.node())
     }
 
     /// Whether a setting is invalid or could not be read.

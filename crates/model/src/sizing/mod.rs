@@ -38,7 +38,7 @@ pub use self::savings::savings;
 use self::slabs::Slabs;
 use self::table::Table;
 use crate::spec::Allocator;
-use crate::{Deployment, EffectiveConfig, Keyspace, Model, Topology};
+use crate::{Deployment, Keyspace, Model, Topology};
 
 const SLOTS: f64 = 16_384.0;
 
@@ -168,7 +168,7 @@ fn stores(model: &Model, deployment: &Deployment) -> Option<[Store; 2]> {
     if !has_keyspaces || !deployment.all_nodes_resolved {
         return None;
     }
-    let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
+    let config = deployment.config_for(deployment.nodes.first()?);
     let allocators = match deployment.spec.build.as_ref().and_then(|build| build.allocator) {
         Some(allocator) => [allocator.value; 2],
         None if deployment.platform().has_hosts() => [Allocator::Jemalloc, Allocator::SystemJemalloc],

@@ -1,7 +1,7 @@
 //! What no platform with containers can do.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, SettingValue, Topology};
+use cachewright_model::{AnyNode, Deployment, SettingValue, Topology};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::Value;
 
@@ -78,7 +78,7 @@ fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
 
 /// start.sh keeps an empty primary from erasing its replicas, and in this topology nothing promotes one.
 fn restart(deployment: &Deployment) -> Option<Diagnostic> {
-    let config = EffectiveConfig::new(deployment, deployment.nodes.first()?);
+    let config = deployment.config_for(deployment.nodes.first()?);
     let is_stuck = matches!(deployment.topology, Topology::Replicated { .. })
         && deployment.has_replicas()
         && !deployment.is_cache()

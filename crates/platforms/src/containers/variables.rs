@@ -40,7 +40,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     let mut variables = vec![
         ("program", format!("{engine}-server")),
         ("client", client_binary(engine).to_owned()),
-        ("port", if uses_tls(deployment.tls) { node.client_port() } else { node.node().port }.to_string()),
+        ("port", if uses_tls(deployment.tls) { node.client_port() } else { node.node.port }.to_string()),
         ("tls_options", list(tls_options)),
     ];
     variables.extend(own);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::{SecretRef, Survives};
-use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind, Topology};
+use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind};
 use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, sha256_hex, start_script};
 use serde::Serialize;
 
@@ -141,8 +141,7 @@ impl Workload {
                 .container()
                 .and_then(|container| Some(container.storage_class.clone()?.value)),
             survives: [Survives::Zone, Survives::Host].into_iter().find(is_survived).map(Survives::name),
-            has_peers: is_sentinel
-                || deployments.iter().any(|deployment| !matches!(deployment.topology, Topology::Standalone)),
+            has_peers: is_sentinel || deployments.iter().any(|deployment| !deployment.is_standalone()),
             waits_for,
             pods,
         }
@@ -167,11 +166,11 @@ impl Pod {
         names.sort();
         Pod {
             name: node.id().0.clone(),
-            port: node.node().port,
+            port: node.node.port,
             published_port: node.deployment.published_port().map(|port| port.value),
             memory_mib: memory.get(&node.host()).map(|bytes| bytes.div_ceil(1 << 20) + SPARE_MIB),
             // memcached.argv has reported any error.
-            arguments: node.config().is_none().then(|| memcached::arguments(node.node()).unwrap_or_default()),
+            arguments: node.config().is_none().then(|| memcached::arguments(node.node).unwrap_or_default()),
             files: names,
             checksum: sha256_hex(&contents.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned(),
         }

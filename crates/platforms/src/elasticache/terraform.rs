@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_model::spec::{SecretRef, Survives};
-use cachewright_model::{Deployment, Managed, Setting, Topology, User};
+use cachewright_model::{Deployment, Managed, Setting, User};
 use cachewright_render::{RenderErrorKind, Renderer, WORLD_READABLE_MODE, sha256_hex};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::acl::AclRule;
@@ -139,7 +139,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         parameters: parameters.map(|value| (value.parameter.name.as_str(), value.value.as_str())).collect(),
         node_type: deployment.node_type().map_or("", |name| &name.value),
         port: deployment.nodes.first().map_or(0, |node| node.port),
-        is_cluster: matches!(deployment.topology, Topology::Cluster { .. }),
+        is_cluster: deployment.in_cluster(),
         shards: managed.shards,
         replicas: managed.replicas,
         has_failover: managed.has_failover,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{EffectiveConfig, Host, HostId, Model, Node, NodeId};
+use cachewright_model::{Host, HostId, Model, Node, NodeId};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{
     FileLocation, InstallPolicy, RenderErrorKind, Renderer, WORLD_READABLE_MODE, number_setting,
@@ -69,7 +69,7 @@ impl<'m> SysctlFiles<'m> {
         for deployment in model.servers() {
             let name = deployment.name.value.as_str();
             for node in &deployment.nodes {
-                let server = EffectiveConfig::new(deployment, node);
+                let server = deployment.config_for(node);
                 let machine = needs.entry(model.machine_address(node.host)).or_default();
                 machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
                 machine.require_overcommit(name);
@@ -78,7 +78,7 @@ impl<'m> SysctlFiles<'m> {
         }
         for set in model.sentinel_sets() {
             for sentinel in &set.nodes {
-                let server = EffectiveConfig::new(set, sentinel);
+                let server = set.config_for(sentinel);
                 let machine = needs.entry(model.machine_address(sentinel.host)).or_default();
                 machine
                     .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);

@@ -81,7 +81,7 @@ fn render_unit(
     let file = word("dir", &layout.working_file().unwrap_or_default())?;
     let (name, engine) = (comment_text(node.group_name()), node.target().engine.title());
     let (what, role) = if is_sentinel { (format!("the set {name}"), " Sentinel of") } else { (name, "") };
-    let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node().port));
+    let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node.port));
     let bus_links = config.deployment.cluster_bus_connections();
     let clients = number_setting(config, "maxclients").unwrap_or_default();
     let saves = saves_on_shutdown(config) && !is_sentinel;

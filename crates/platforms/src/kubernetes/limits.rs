@@ -1,7 +1,7 @@
 //! What Kubernetes cannot do.
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig};
+use cachewright_model::{AnyNode, Deployment};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::backend::nodes;
@@ -100,6 +100,6 @@ fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
 fn ports(deployment: &Deployment) -> Option<Diagnostic> {
     let first = deployment.nodes.first()?;
     let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
-    let span = EffectiveConfig::new(deployment, other).setting_or_node_span("port");
+    let span = deployment.config_for(other).setting_or_node_span("port");
     Some(unsupported(span, "all pods of a Service have the same port", "set `port` for the whole deployment"))
 }

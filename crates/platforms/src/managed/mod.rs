@@ -2,7 +2,7 @@
 
 mod limits;
 
-use cachewright_model::{Deployment, EffectiveConfig, Managed, Persistence, Property, User};
+use cachewright_model::{Deployment, Managed, Persistence, Property, User};
 use cachewright_render::RenderErrorKind;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::acl::{AclRule, write_rule};
@@ -48,6 +48,6 @@ pub(crate) fn cost(property: Property, old: &Deployment, new: &Deployment) -> Co
 
 /// `maxmemory` of all shards, in bytes.
 pub(crate) fn total_memory(deployment: &Deployment) -> Option<u64> {
-    let bytes = EffectiveConfig::new(deployment, deployment.nodes.first()?).bytes("maxmemory")?;
+    let bytes = deployment.config_for(deployment.nodes.first()?).bytes("maxmemory")?;
     Some(bytes.saturating_mul(deployment.managed.as_ref()?.shards as u64))
 }

@@ -1,7 +1,7 @@
 //! What Redis Cloud cannot do.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::{Deployment, EffectiveConfig, Model};
+use cachewright_model::{Deployment, Model};
 
 use crate::check::unsupported;
 use crate::managed::{UserLimits, total_memory};
@@ -17,7 +17,7 @@ const MIN_CLOUD_DATASET_BYTES: u64 = (1 << 30) / 10 + 1;
 
 pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    let config = EffectiveConfig::new(deployment, &deployment.nodes[0]);
+    let config = deployment.config_for(&deployment.nodes[0]);
     // In Essentials, the plan has the size.
     let dataset = total_memory(deployment);
     if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape;
-use cachewright_model::{Deployment, Managed, Topology};
+use cachewright_model::{Deployment, Managed};
 use cachewright_render::{RenderErrorKind, Renderer, WORLD_READABLE_MODE};
 use cachewright_servers::text::acl::AclRule;
 use serde_json::{Value, json};
@@ -72,7 +72,7 @@ fn add(renderer: &mut Renderer<'_>, name: &str, body: Result<Value, RenderErrorK
 
 /// The bodies that create and that update the database.
 fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
-    let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+    let is_cluster = deployment.in_cluster();
     let mut create = json!({
         "name": deployment.name,
         "dataEvictionPolicy": managed.parameter(POLICY).map(|policy| &policy.value),

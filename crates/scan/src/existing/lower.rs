@@ -82,3 +82,32 @@ impl ServerCheck<'_> {
         errors.map(|error| (source_span(*source, error.span), error.kind)).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use cachewright_model::spec::Date;
+
+    use crate::Stack;
+    use crate::existing::check_stack;
+
+    fn rules(path: &str, text: &str) -> Vec<&'static str> {
+        let stack = Stack::from_memory(&[(path, text)]);
+        let checked = check_stack(&stack, None, Date { year: 2026, month: 1, day: 1 });
+        checked.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
+    }
+
+    #[test]
+    fn acl_rules_take_effect_in_their_order() {
+        let user = |acl: &str| rules("redis.conf", &format!("bind 127.0.0.1\nuser app {acl} ~* +get\n"));
+        assert!(!user("reset on >one").contains(&"powerless-user"));
+        assert!(user("on reset >one").contains(&"powerless-user"));
+        assert!(!user("on >one >two <one").contains(&"powerless-user"));
+        assert!(user("on >one <one").contains(&"powerless-user"));
+    }
+
+    #[test]
+    fn a_primary_can_have_a_name_that_a_spec_does_not_allow() {
+        let text = "sentinel monitor app:1 10.0.0.1 6379 2\nsentinel down-after-milliseconds app:1 50\n";
+        assert!(rules("sentinel.conf", text).contains(&"hasty-failover"));
+    }
+}

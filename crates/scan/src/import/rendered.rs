@@ -20,7 +20,7 @@ pub(super) fn rendered_nodes<'m>(
     secrets: &ImportedSecrets,
 ) -> BTreeMap<usize, Rendered<'m>> {
     let imported = AnyNode::all(model).filter_map(|node| {
-        let section = if node.deployment.is_sentinel() { "sentinels" } else { node.target().engine.name() };
+        let section = node.deployment.section();
         let index = draft.nodes.get(&(section, node.group_name().value.clone(), node.id().0.clone()))?;
         let config = ServerConfig::from_node(model, &node, *node.target(), secrets);
         Some((*index, Rendered { node, config, model }))

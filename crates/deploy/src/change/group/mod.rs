@@ -10,7 +10,7 @@ mod states;
 use std::collections::BTreeMap;
 
 use cachewright_live::{NodeState, ObservedSet};
-use cachewright_model::{AnyNode, Deployment, Model, Topology};
+use cachewright_model::{AnyNode, Deployment, Model};
 
 use self::roles::ObservedServer;
 use self::states::StateIndex;
@@ -34,7 +34,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
     for (deployment, mut servers) in groups.into_values() {
         let set = ObservedSet::from_spec(model, deployment, |node| by_name.observed(node));
         let mut found = roles::compare(model, deployment, &servers, &set, reports);
-        if matches!(deployment.topology, Topology::Cluster { .. }) {
+        if deployment.in_cluster() {
             // If cluster mode is off, the settings show it already.
             servers.retain(|server| !cluster::is_disabled(server.reported));
             found.extend(cluster::compare(model, deployment, &servers, &set, reports));

@@ -16,7 +16,7 @@ rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, che
 
 fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        if matches!(deployment.topology, Topology::Standalone)
+        if deployment.is_standalone()
             || has_invalid_auth_settings(deployment)
             || has_invalid_peer_password(deployment)
         {
@@ -87,7 +87,7 @@ fn check_sentinels(
 /// The first server whose protected mode refuses replicas, sentinels or cluster nodes on other hosts.
 pub(super) fn first_protected_node<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'m Node> {
     let watched = matches!(deployment.topology, Topology::Sentinel { .. });
-    let has_no_peers = matches!(deployment.topology, Topology::Standalone) || deployment.nodes.len() < 2;
+    let has_no_peers = deployment.is_standalone() || deployment.nodes.len() < 2;
     if has_no_peers && !watched {
         return None;
     }
