@@ -177,7 +177,7 @@ fn a_server_with_tls_is_imported() {
 fn a_login_that_cannot_be_imported_is_reported() {
     let server = Servers::get(Engine::Redis, "7.0");
     for (launch, code, note) in [
-        (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "`ACL LIST`"),
+        (server.launch().line("user default on nopass ~* &* +@all -acl"), 3, "users: ACL LIST"),
         (server.launch().line("user default on nopass ~* &* +@all -config"), 3, "`CONFIG GET`"),
         (server.launch_sentinel().line("sentinel monitor m 127.0.0.1 1 1"), 3, "`auth-pass`"),
         (server.launch_sentinel().line("user ops on >word +@all"), 3, "a login is lost: `user ops`"),

@@ -130,10 +130,12 @@ impl NodeReader<'_> {
             SettingValue::Secret(reference) => return self.add_secret(key, reference, origin),
             SettingValue::Value(value) => vec![value.clone()],
             SettingValue::Values(values) => values.clone(),
-            // A switch of memcached that is `false` is left out of the command line.
-            SettingValue::Lines(lines) if lines.is_empty() => return,
             SettingValue::Lines(lines) => lines.iter().map(|line| words(line)).collect(),
         };
+        // An empty list renders no line, so the default applies.
+        if lines.is_empty() {
+            return;
+        }
         self.config.set(key.clone(), lines, origin);
         // These lines have the hashes of passwords.
         if key.name() == "user" {
