@@ -55,7 +55,8 @@ impl ServerCheck<'_> {
                 (input.options, syntax_errors) = written_options(start.source, server.text());
             }
         }
-        let (mut secrets, mut diagnostics) = (ImportedSecrets::default(), Diagnostics::default());
+        let (mut secrets, mut diagnostics) =
+            (ImportedSecrets::default().for_sources(self.sources), Diagnostics::default());
         let mut reference =
             |password: &[u8], owner: &str, span: Span| secrets.secret_ref(password, owner, span);
         let mut model = lower_server(&input, self.sources, &mut reference, &mut diagnostics);

@@ -178,6 +178,16 @@ fn a_mistake_has_one_finding_and_a_normal_service_has_none() {
         ("redis:7.4", "command: --port 7000, healthcheck: {test: redis-cli ping || true}", ""),
         ("redis:7.4", "command: --requirepass $$REDIS_PASSWORD", "unexpanded-variable"),
         ("redis:7.4", "command: --requirepass $$ECRET", ""),
+        (
+            "redis:7.4",
+            "command: [--user, a, on, '>${A}', +ping, --user, b, on, '>${A}', +ping]",
+            "same-password",
+        ),
+        (
+            "redis:7.4",
+            "command: [sh, -c, 'exec redis-server --user a on \">$$(vault a)\" +ping --user b on \">$$(vault b)\" +ping']",
+            "",
+        ),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], ports: [6379]", ""),
         ("bitnami/redis:7.4", "environment: [REDIS_PASSWORD=x], volumes: [./d:/data]", "ephemeral-data"),
         ("bitnami/redis-sentinel:7.4", "ports: [26379]", "open-server"),

@@ -63,12 +63,13 @@ fn read_tasks(
                 "shell" => read_command(name, line.map(shell_command).unwrap_or_default(), loader),
                 "command" => {
                     let argv = parameters["argv"].items().iter().filter_map(Yaml::text).cloned();
-                    let args = match line {
-                        // The shell reader reports an unclosed quote.
-                        Some(line) => shell::split_words(line).unwrap_or_else(|| shell_command(line)),
-                        None => argv.collect(),
-                    };
-                    read_command(name, args, loader)
+                    match line.map(|line| (line, shell::split_words(line))) {
+                        Some((_, Some(args))) => read_command(name, args, loader),
+                        Some((line, None)) => {
+                            Vec::from_iter(ExistingServer::from_unsplit(name, line, loader))
+                        }
+                        None => read_command(name, argv.collect(), loader),
+                    }
                 }
                 _ => continue,
             };

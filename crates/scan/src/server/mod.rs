@@ -127,25 +127,42 @@ impl ExistingServer {
     /// The server that `--argv` describes.
     pub(crate) fn from_command_line(command: &str, loader: &mut Loader<'_>) -> Self {
         let line = loader.add(Path::new("command line"), command).text;
-        let (mut args, mut unknowns) = (Vec::new(), Vec::new());
-        if let Some(words) = shell::split_words(&line) {
-            args = words;
-        } else {
-            // The program still shows what kind of server it is.
-            args.extend(line.split_whitespace().next().map(|word| line.slice_ref(word)));
-            args.retain(|program| server_binary(program).is_some());
-            let span = line.span().shrink_to_start();
-            unknowns.push(Unknown::new(UnknownScope::AnySetting, span, "its command has an unclosed quote"));
-        }
+        let Some(mut args) = shell::split_words(&line) else {
+            let name = line.with_text("command line");
+            let server = Self::from_unsplit(&name, &line, loader);
+            return server.unwrap_or_else(|| Self::with_unclosed_quote(&name, name.clone(), &line, loader));
+        };
         if args.first().is_none_or(|first| first.starts_with('-')) {
             args.insert(0, line.with_text("command line"));
         }
         let name = args.first().cloned().unwrap_or_default();
         Self::from_process(
             &name,
-            &Process { args, unknowns, files: FileSystem::host(line.span()), ..Process::default() },
+            &Process { args, files: FileSystem::host(line.span()), ..Process::default() },
             loader,
         )
+    }
+
+    /// The server of a command line that cannot be split into words. `None` if it does not start with a server's binary.
+    pub(crate) fn from_unsplit(
+        name: &MappedText,
+        line: &MappedText,
+        loader: &mut Loader<'_>,
+    ) -> Option<Self> {
+        let program = line.split_whitespace().next().filter(|word| server_binary(word).is_some())?;
+        Some(Self::with_unclosed_quote(name, line.slice_ref(program), line, loader))
+    }
+
+    fn with_unclosed_quote(
+        name: &MappedText,
+        program: MappedText,
+        line: &MappedText,
+        loader: &mut Loader<'_>,
+    ) -> Self {
+        let span = line.span().shrink_to_start();
+        let unknowns =
+            vec![Unknown::new(UnknownScope::AnySetting, span, "its command has an unclosed quote")];
+        Self::from_process(name, &Process { args: vec![program], unknowns, ..Process::default() }, loader)
     }
 
     /// The server that a call of `redis-server`, `valkey-sentinel`, `memcached` or the like starts.

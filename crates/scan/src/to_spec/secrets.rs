@@ -27,7 +27,8 @@ pub struct ImportedSecrets {
     public_words: PublicWords,
     /// Whether a script may edit that server's lines, so that a literal password may be a placeholder.
     may_be_edited: bool,
-    variables: BTreeMap<Vec<u8>, Variable>,
+    /// By password and [`Self::producer`].
+    variables: BTreeMap<(Vec<u8>, Option<String>), Variable>,
 }
 
 struct Variable {
@@ -67,11 +68,23 @@ impl ImportedSecrets {
     }
 
     fn variable(&mut self, password: &[u8], name: &str, span: Span) -> String {
-        if !self.variables.contains_key(password) {
+        let key = (password.to_vec(), self.producer(span));
+        if !self.variables.contains_key(&key) {
             let variable = self.new_variable(&String::from_utf8_lossy(password), name, span);
-            self.variables.insert(password.to_vec(), variable);
+            self.variables.insert(key.clone(), variable);
         }
-        self.variables[password].name.clone()
+        self.variables[&key].name.clone()
+    }
+
+    /// The command or path that an unknown password comes from. `$(vault read a)` and `$(vault read b)` have the same
+    /// placeholder, but are two passwords. `None` for the upper-case name of a variable, which says enough.
+    fn producer(&self, span: Span) -> Option<String> {
+        let sources = self.sources.as_ref()?;
+        let placeholder = sources.mapped(span).parts().find(|part| part.has(Provenance::Unknown))?;
+        if !placeholder.contains(|c: char| c.is_ascii_lowercase()) {
+            return None;
+        }
+        Some(sources.slice(sources.resolve(placeholder.span())).to_owned())
     }
 
     fn new_variable(&self, password: &str, fallback: &str, span: Span) -> Variable {
@@ -104,7 +117,7 @@ impl ImportedSecrets {
     /// Each variable with its password, if that is known: a placeholder only has a name.
     pub fn variables(&self) -> impl Iterator<Item = (&str, &[u8])> {
         let known = self.variables.iter().filter(|(_, variable)| variable.is_known);
-        known.map(|(password, variable)| (variable.name.as_str(), password.as_slice()))
+        known.map(|((password, _), variable)| (variable.name.as_str(), password.as_slice()))
     }
 }
 
@@ -112,7 +125,7 @@ impl ImportedSecrets {
 impl SecretSource for ImportedSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         let SecretRef::Env(name) = reference else { return None };
-        let (password, _) = self.variables.iter().find(|(_, variable)| variable.name == *name)?;
+        let ((password, _), _) = self.variables.iter().find(|(_, variable)| variable.name == *name)?;
         Some(Secret(password.clone()))
     }
 }
