@@ -89,18 +89,6 @@ impl<'m> AnyNode<'m> {
         self.deployment.spec.container.as_ref()
     }
 
-    /// The size of its volume on Kubernetes in bytes. It does not follow from `maxmemory`, because it cannot change.
-    pub fn volume_size(&self) -> Option<u64> {
-        let default = match self.kind() {
-            NodeKind::Server => 10 << 30,
-            NodeKind::Sentinel => 1 << 30,
-            NodeKind::Memcached => return None,
-        };
-        Some(
-            self.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0),
-        )
-    }
-
     /// The name of its StatefulSet: that of the node, without its number.
     pub fn workload(&self) -> &'m str {
         self.id().0.rsplit_once('-').map_or("", |(workload, _)| workload)

@@ -149,11 +149,6 @@ impl Deployment {
         self.spec.managed.as_ref()?.node_type.as_ref()
     }
 
-    /// Whether its node type keeps a part of the data on disk.
-    pub fn has_data_tiering(&self) -> bool {
-        self.node_type().is_some_and(|name| name.starts_with("cache.r6gd."))
-    }
-
     pub fn is_encrypted_at_rest(&self) -> bool {
         self.spec
             .managed
@@ -190,11 +185,6 @@ impl Deployment {
         let of_users =
             self.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
         of_users.chain(requirepass.and_then(Setting::secret))
-    }
-
-    /// The users that need a role on Redis Cloud. The default user belongs to the database.
-    pub fn cloud_users(&self) -> impl Iterator<Item = &User> {
-        self.users.iter().filter(|user| user.name.value != "default" && self.can_log_in(user))
     }
 
     pub fn can_log_in(&self, user: &User) -> bool {

@@ -6,7 +6,7 @@ mod variables;
 mod workloads;
 
 use cachewright_model::spec::Platform;
-use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind};
 use cachewright_render::{RenderErrorKind, Renderer, SCRIPT_MODE, start_script};
 use cachewright_servers::catalog::Engine;
 use serde::Serialize;
@@ -44,6 +44,17 @@ pub fn image(node: &AnyNode<'_>) -> String {
     let repository = if target.engine == Engine::Valkey { "valkey/valkey" } else { target.engine.name() };
     let declared = node.container().and_then(|container| container.image.as_ref());
     declared.map_or_else(|| format!("{repository}:{}", target.versions), |image| image.value.clone())
+}
+
+/// The size of the volume that a node claims, in bytes. It does not follow from `maxmemory`, because it cannot change.
+/// `None` for memcached.
+pub(crate) fn volume_size(node: &AnyNode<'_>) -> Option<u64> {
+    let default = match node.kind() {
+        NodeKind::Server => 10 << 30,
+        NodeKind::Sentinel => 1 << 30,
+        NodeKind::Memcached => return None,
+    };
+    Some(node.container().and_then(|container| container.volume_size).map_or(default, |size| size.value.0))
 }
 
 /// Adds the scripts and their variables, and returns the workloads that run them.

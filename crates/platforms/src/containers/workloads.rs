@@ -8,7 +8,7 @@ use cachewright_model::{AnyNode, HostId, Model, NodeId, NodeKind};
 use cachewright_render::{Artifact, NodeLayout, meet_address, memcached, sha256_hex, start_script};
 use serde::Serialize;
 
-use super::{image, variables};
+use super::{image, variables, volume_size};
 
 pub(super) const SCRIPT: &str = include_str!("../../../../templates/container.sh");
 /// The users in the official images.
@@ -136,7 +136,7 @@ impl Workload {
             ports: ports(first),
             variables,
             host_files: paths.into_iter().map(|path| HostFile { key: key(&path), path }).collect(),
-            volume_mib: first.volume_size().map(|bytes| bytes.div_ceil(1 << 20).max(1)),
+            volume_mib: volume_size(first).map(|bytes| bytes.div_ceil(1 << 20).max(1)),
             storage_class: first
                 .container()
                 .and_then(|container| Some(container.storage_class.clone()?.value)),

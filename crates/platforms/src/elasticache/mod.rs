@@ -64,7 +64,7 @@ impl Backend for Elasticache {
         let Cost::InPlace { how, note } = managed::cost(property, old, new) else { return Cost::NewCache };
         match property {
             Property::Topology => Cost::NewCache,
-            Property::NodeType if old.has_data_tiering() != new.has_data_tiering() => Cost::NewCache,
+            Property::NodeType if has_data_tiering(old) != has_data_tiering(new) => Cost::NewCache,
             Property::Tls if old.target.versions.first.major < TLS_IN_PLACE_SINCE => Cost::NewCache,
             Property::Tls => Cost::InPlace {
                 how: "in two steps",
@@ -76,6 +76,11 @@ impl Backend for Elasticache {
             _ => Cost::InPlace { how, note },
         }
     }
+}
+
+/// Whether its node type keeps a part of the data on disk.
+fn has_data_tiering(deployment: &Deployment) -> bool {
+    deployment.node_type().is_some_and(|name| name.starts_with("cache.r6gd."))
 }
 
 fn login_without_tls(deployment: &Deployment) -> Option<Diagnostic> {

@@ -146,7 +146,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         is_multi_az: spec.survives.is_some_and(|survives| survives.value == Survives::Zone),
         snapshot_days: managed.snapshot_days,
         has_tls: deployment.tls.is_some(),
-        has_data_tiering: deployment.has_data_tiering(),
+        has_data_tiering: super::has_data_tiering(deployment),
         is_encrypted: deployment.is_encrypted_at_rest() || deployment.kms_key().is_some(),
         kms_key: deployment.kms_key(),
         is_replaceable: deployment.is_cache(),

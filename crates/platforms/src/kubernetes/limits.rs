@@ -63,7 +63,7 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
         return None;
     }
     let config = deployment.config_for(node.node);
-    let (size, needed) = (node.volume_size()?, config.bytes("maxmemory")?.saturating_mul(2));
+    let (size, needed) = (containers::volume_size(node)?, config.bytes("maxmemory")?.saturating_mul(2));
     let declared = node.container().and_then(|container| container.volume_size);
     if size >= needed {
         return None;

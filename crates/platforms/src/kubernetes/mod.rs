@@ -10,7 +10,7 @@ use cachewright_render::{Artifact, FileLocation, InstallPolicy, Renderer, Templa
 use cachewright_servers::value::format_size_rounded;
 
 use crate::backend::{Backend, ManualChange, row};
-use crate::containers::{add_scripts, render_manifest};
+use crate::containers::{add_scripts, render_manifest, volume_size};
 
 /// Its row in the table of platforms.
 pub fn platform() -> Platform {
@@ -89,7 +89,7 @@ struct Claim<'m> {
 impl<'m> Claim<'m> {
     fn new(node: &AnyNode<'m>) -> Self {
         let class = node.container().and_then(|container| container.storage_class.as_ref());
-        Claim { bytes: node.volume_size(), storage_class: class.map(|class| class.as_str()) }
+        Claim { bytes: volume_size(node), storage_class: class.map(|class| class.as_str()) }
     }
 
     fn describe(&self) -> String {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::escape;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Managed};
 use cachewright_render::{RenderErrorKind, Renderer, WORLD_READABLE_MODE};
 use cachewright_servers::text::acl::AclRule;
@@ -47,7 +48,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
             "subscriptionId": table.and_then(|table| table.subscription),
             "databaseId": table.and_then(|table| table.database),
         });
-        for user in deployment.cloud_users() {
+        // The default user belongs to the database, and has no role.
+        let users = deployment.users.iter().filter(|user| user.name.value != DEFAULT_USER);
+        for user in users.filter(|user| deployment.can_log_in(user)) {
             let rule = format!("{name}-{}", user.name.value);
             let text = rules_text(user, |rule| *rule != AclRule::On);
             add(
