@@ -6,7 +6,7 @@ use std::path::Path;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, builtin, merge_duplicates};
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
-use cachewright_platforms::render_all;
+use cachewright_platforms::{built_in_templates, render_all};
 use cachewright_render::{RenderError, RenderOptions, check_templates};
 use cachewright_servers::catalog::Release;
 
@@ -122,7 +122,7 @@ pub fn compile_layers(
     drop(layers.root);
     if let Some(model) = &model {
         diagnostics.append(crate::check(model));
-        let template_errors = check_templates(model);
+        let template_errors = check_templates(model, &built_in_templates());
         mark_unparsed_templates(&template_errors, &mut layers.sources);
         diagnostics.append(template_errors);
         apply_lints(model, today, &mut diagnostics);

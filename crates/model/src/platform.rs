@@ -99,6 +99,11 @@ impl Platform {
         Self::all().find(|platform| platform.name() == name)
     }
 
+    /// Whether a spec gets it without saying so.
+    pub fn is_default(self) -> bool {
+        self == Platform::default()
+    }
+
     pub fn capabilities(self) -> &'static Capabilities {
         &TABLE[usize::from(self.0)]
     }

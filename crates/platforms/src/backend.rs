@@ -88,6 +88,11 @@ pub fn backend(platform: Platform) -> &'static dyn Backend {
     BACKENDS.into_iter().find(|backend| backend.platform() == platform).expect("every platform has a backend")
 }
 
+/// The templates of all platforms.
+pub fn built_in_templates() -> Vec<Template> {
+    BACKENDS.into_iter().flat_map(Backend::templates).copied().collect()
+}
+
 /// The row of the table with this name.
 pub(crate) fn row(name: &str) -> Platform {
     Platform::named(name).expect("every backend has a row")

@@ -64,7 +64,7 @@ pub mod redis_cloud;
 #[cfg(test)]
 mod tests;
 
-pub use self::backend::{Backend, Cost, ManualChange, backend};
+pub use self::backend::{Backend, Cost, ManualChange, backend, built_in_templates};
 pub use self::check::check;
 pub use self::commands::commands;
 pub use self::containers::image;

@@ -105,6 +105,7 @@ impl std::fmt::Debug for RenderOptions<'_> {
 }
 
 /// Finds syntax errors, forbidden features and unused files in custom templates, without rendering them.
-pub fn check_templates(model: &Model) -> Diagnostics {
-    templates::check(model)
+/// `of_platforms` are the built-in templates of all platforms, which a custom one cannot replace.
+pub fn check_templates(model: &Model, of_platforms: &[Template]) -> Diagnostics {
+    templates::check(model, of_platforms)
 }

@@ -46,7 +46,9 @@ pub struct Fleet {
 /// A strategy for fleets of one topology.
 pub fn fleet(topology: &'static str) -> impl Strategy<Value = Fleet> {
     let servers = select(vec![("redis", "6.2"), ("redis", "7.2"), ("redis", "7.4"), ("valkey", "8.0")]);
-    let settings = [&PORTABLE_SETTINGS[..], &OTHER_SETTINGS].concat();
+    let mut settings = [&PORTABLE_SETTINGS[..], &OTHER_SETTINGS].concat();
+    // Nothing would promote a replica, so in a container a primary that saves nothing could not restart.
+    settings.retain(|setting| topology != "replicated" || *setting != "save = []");
     let app_rules = proptest::option::weighted(0.75, select(&APP_RULES[..]));
     (servers, 1..=2_usize, subsequence(settings, 0..=4), app_rules, any::<bool>()).prop_map(
         move |((engine, version), replicas, settings, app_rules, has_memcached)| Fleet {

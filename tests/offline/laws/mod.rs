@@ -5,6 +5,7 @@
 mod checked_renders;
 mod coverage;
 mod inputs;
+mod own_output;
 mod same_edit;
 mod secrets;
 mod summaries;

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Span, Spanned};
+use cachewright_diagnostic::Span;
 use cachewright_live::ServerState;
-use cachewright_model::spec::Survives;
 use cachewright_model::users::{Account, Users, UsersOrigin};
 use cachewright_model::{
     AnyNode, Deployment, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig, SettingKey,
@@ -13,9 +12,9 @@ use cachewright_model::{
 };
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
-use cachewright_servers::value::format_size_rounded;
 use strum::VariantArray;
 
+use super::property::{self, PropertyValue};
 use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use super::{config, serving};
@@ -40,80 +39,6 @@ pub(crate) enum OldSide<'a> {
 impl<'d> Cache<'d> {
     fn new(deployment: &'d Deployment) -> Option<Self> {
         Some(Cache { deployment, managed: deployment.managed.as_ref()? })
-    }
-
-    fn maxmemory(self) -> Option<u64> {
-        self.deployment.config_for(self.deployment.nodes.first()?).bytes("maxmemory")
-    }
-
-    /// The value for a report, and where the spec sets it. `None` if the service chooses it, or does not have it.
-    fn property(self, property: Property) -> Option<(String, Option<Span>)> {
-        let (Cache { deployment, managed }, spec) = (self, &self.deployment.spec);
-        let table = spec.managed.as_ref();
-        let switch = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
-        let id = |id: Spanned<i64>| (id.value.to_string(), Some(id.span));
-        let survives = spec.survives.map(|survives| survives.span);
-        let is_cluster = deployment.in_cluster();
-        let platform = deployment.platform();
-        if !platform.has(property) {
-            return None;
-        }
-        Some(match property {
-            Property::Version => (
-                format!("{} {}", managed.version.engine, managed.version.version),
-                Some(deployment.version_span),
-            ),
-            Property::Topology => (
-                if is_cluster { "cluster" } else { "no cluster" }.to_owned(),
-                spec.topology.map(|topology| topology.span),
-            ),
-            Property::Replicas => {
-                (managed.replicas.to_string(), spec.replicas.as_ref().map(|replicas| replicas.span))
-            }
-            Property::Tls => {
-                (switch(deployment.tls.is_some()), table.and_then(|table| Some(table.tls?.span)))
-            }
-            Property::EncryptionAtRest => (
-                deployment.kms_key().map_or_else(|| switch(deployment.is_encrypted_at_rest()), str::to_owned),
-                table.and_then(|table| Some(table.encryption_at_rest?.span)),
-            ),
-            Property::Plan => (
-                if deployment.is_essentials() { "Essentials" } else { "Pro" }.to_owned(),
-                table.and_then(|table| Some(table.essentials?.span)),
-            ),
-            Property::Subscription => id(table?.subscription?),
-            Property::Database => id(table?.database?),
-            Property::Password => {
-                (switch(deployment.users.is_empty() && deployment.passwords().next().is_some()), None)
-            }
-            Property::Port if platform.capabilities().assigns_port => {
-                spec.port.map(|port| (port.value.0.to_string(), Some(port.span)))?
-            }
-            Property::Port => (deployment.nodes.first()?.port.to_string(), spec.port.map(|port| port.span)),
-            Property::NodeType => deployment.node_type().map(|name| (name.value.clone(), Some(name.span)))?,
-            Property::Shards => (managed.shards.to_string(), spec.shards.map(|shards| shards.span)),
-            Property::Failover => (switch(managed.has_failover), survives),
-            Property::MultiAz => {
-                (switch(spec.survives.is_some_and(|survives| survives.value == Survives::Zone)), survives)
-            }
-            Property::Snapshots => (
-                format!("{} days", managed.snapshot_days),
-                table.and_then(|table| Some(table.snapshot_days?.span)),
-            ),
-            Property::Persistence => (managed.persistence?.to_string(), None),
-            Property::Size => {
-                let of_plan = || self.maxmemory().filter(|bytes| *bytes > 0).map(format_size_rounded);
-                let span = deployment.shared_settings.get("maxmemory").and_then(|setting| setting.value_span);
-                (
-                    deployment
-                        .dataset_gigabytes()
-                        .map(|gigabytes| format!("{gigabytes} GB"))
-                        .or_else(of_plan)?,
-                    span,
-                )
-            }
-            Property::Users => return None,
-        })
     }
 
     /// Services never show passwords, and two specs are compared by their references.
@@ -164,11 +89,12 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
     let is_unknown = |name: &str| matches!(old_side, OldSide::Reported(is_unknown) if is_unknown(name));
     let (mut changes, mut replaced_by) = (Vec::new(), Vec::new());
     for property in Property::VARIANTS {
-        let (subject, Some((wanted, span))) = (Subject::Runtime(property.name()), new.property(*property))
+        let (subject, Some((wanted, span))) =
+            (Subject::Runtime(property.name()), property::value(new.deployment, *property))
         else {
             continue;
         };
-        let live = old.property(*property).map(|(value, _)| value);
+        let live = property::value(old.deployment, *property).map(|(value, _)| value);
         if is_unknown(property.name()) {
             changes.push(Change::unreadable(subject, NOT_REPORTED));
         } else if live.as_ref() != Some(&wanted) {
@@ -182,7 +108,8 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
             };
             changes.push(Change {
                 note: note.map(str::to_owned),
-                ..changed(subject, live, Some(wanted), span).action(action)
+                ..changed(subject, live.map(|value| value.to_string()), Some(wanted.to_string()), span)
+                    .action(action)
             });
         }
     }
@@ -275,7 +202,7 @@ pub(super) fn compare_endpoint(
     differences.settings.retain(|difference| difference.is_certain);
     let mut changes = config::from_differences(differences, &live, &wanted);
     if identity.engine != version.engine || !version.version.contains(identity.version) {
-        let wanted = cache.property(Property::Version).map(|(text, _)| text);
+        let wanted = Some(PropertyValue::Version(version.engine, version.version).to_string());
         changes.push(changed(
             Subject::Version,
             Some(identity.to_string()),

@@ -10,7 +10,7 @@ use cachewright_model::{CustomArtifact, CustomTemplates, Model};
 use minijinja::{Environment, ErrorKind, Value, context};
 
 use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
-use super::{BUILT_IN, RenderErrorKind, failure, filters, forbidden};
+use super::{BUILT_IN, RenderErrorKind, Template, failure, filters, forbidden};
 
 /// The instruction limit for one file: about a second and 600 MB.
 const FUEL: u64 = 10_000_000;
@@ -67,10 +67,10 @@ impl<'m> CustomRenderer<'m> {
 }
 
 /// Finds the errors in custom templates and artifacts that can be detected without rendering.
-pub(crate) fn check(model: &Model) -> Diagnostics {
+pub(crate) fn check(model: &Model, of_platforms: &[Template]) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let uses = check_files(&model.templates.dir, &mut diagnostics);
-    diagnostics.extend(unused_templates(&model.templates, &uses));
+    diagnostics.extend(unused_templates(&model.templates, &uses, of_platforms));
     diagnostics.extend(unused_artifacts(model));
     diagnostics
 }
@@ -137,7 +137,11 @@ fn unknown_filters<'f>(
 }
 
 /// Templates that no artifact uses, directly or indirectly.
-fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses<'_>>) -> Vec<Diagnostic> {
+fn unused_templates(
+    custom: &CustomTemplates,
+    uses: &BTreeMap<&str, TemplateUses<'_>>,
+    of_platforms: &[Template],
+) -> Vec<Diagnostic> {
     let mut queue: Vec<&str> =
         custom.artifacts.iter().map(|artifact| artifact.template.value.as_str()).collect();
     let mut used: BTreeSet<&str> = BTreeSet::new();
@@ -159,7 +163,7 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
         if custom.incomplete {
             continue;
         }
-        if BUILT_IN.iter().any(|(built_in, _)| *built_in == file.name) {
+        if BUILT_IN.iter().chain(of_platforms).any(|(built_in, _)| *built_in == file.name) {
             let title = format!("`{name}` does not replace our own template of that name");
             diagnostics.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
                 "write settings under `config`, change units with `systemctl edit`, and render further files with `[artifacts]`; then remove the file",

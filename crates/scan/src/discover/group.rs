@@ -10,6 +10,7 @@ use cachewright_lint::fix::CanonicalReader;
 use super::{InputText, parent};
 use crate::files::ConfinedReader;
 use crate::format::{file_name, mentions_server};
+use crate::readers::unit_label;
 use crate::{
     ExistingServer, InputFormat, Loader, Stack, compose_projects, is_compose_override,
     is_default_compose_file,
@@ -113,7 +114,7 @@ pub(super) fn read_groups(
             dirs.iter().flat_map(projects).map(|project| with_base_above(project, &defaults)).collect()
         }
         InputFormat::Kubernetes | InputFormat::Elasticache => group_by(inputs, |input| parent(&input.path)),
-        InputFormat::Systemd => inputs.map(|unit| unit_with_configs(unit, all)).collect(),
+        InputFormat::Systemd => units(inputs).into_iter().map(|group| with_configs(group, all)).collect(),
         _ => inputs.map(|input| Group::new([input])).collect(),
     };
     let stacks = without_included(read(groups), reader);
@@ -203,10 +204,27 @@ fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -
     project
 }
 
+/// Each unit by itself, apart from those that `render` wrote for one spec: they are known to run together.
+fn units<'a>(inputs: impl Iterator<Item = &'a InputText>) -> Vec<Group> {
+    let (rendered, others): (Vec<_>, Vec<_>) = inputs.partition(|unit| unit_label(&unit.text).is_some());
+    let mut groups: Vec<Group> = others.into_iter().map(|unit| Group::new([unit])).collect();
+    // A label begins with the name of the spec.
+    for group in group_by(rendered.into_iter(), |unit| unit_label(&unit.text)?.split(' ').next()) {
+        let labels: BTreeSet<_> = group.inputs.iter().map(|unit| unit_label(&unit.text)).collect();
+        if labels.len() == group.inputs.len() {
+            groups.push(group);
+        } else {
+            // A node is there twice, so these are from several runs of `render`.
+            groups.extend(group.inputs.iter().map(|unit| Group::new([unit])));
+        }
+    }
+    groups
+}
+
 /// In a directory tree, the reader finds the files near a unit by itself.
-fn unit_with_configs(unit: &InputText, all: &[InputText]) -> Group {
+fn with_configs(units: Group, all: &[InputText]) -> Group {
     let configs = all.iter().filter(|input| input.format == InputFormat::Conf && input.is_named);
-    Group { nearby_configs: configs.cloned().collect(), ..Group::new([unit]) }
+    Group { nearby_configs: configs.cloned().collect(), ..units }
 }
 
 /// The directory of the set that a configuration file may belong to. Named files are all one set.

@@ -10,6 +10,7 @@ pub(super) mod live;
 mod systemd;
 mod variables;
 
+pub(super) use self::systemd::unit_label;
 use super::loader::InputFile;
 use super::{ExistingServer, InputFormat, Loader};
 

@@ -101,7 +101,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     }
 
     fn add_platform(&mut self) {
-        if let Some(platform) = self.common_platform().filter(|platform| *platform != Platform::default()) {
+        if let Some(platform) = self.common_platform().filter(|platform| !platform.is_default()) {
             self.draft.root.set("platform", text(platform.name()), Span::default());
         }
         let pods = self.instances.iter().filter(|instance| instance.platform.has_pods());
@@ -145,7 +145,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         port: u16,
         default_port: u16,
     ) {
-        if platform != Platform::default() && self.common_platform().is_none() {
+        if !platform.is_default() && self.common_platform().is_none() {
             self.set(record, &["platform"], text(platform.name()));
         }
         self.set(record, &["version"], text(&target.versions.to_string()));

@@ -31,6 +31,11 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
     units.iter().filter_map(|(path, input)| read_service(path, input, loader)).flatten().collect()
 }
 
+/// The spec, deployment, node and ports that a unit of `render` is for. `None` for any other unit.
+pub(crate) fn unit_label(text: &str) -> Option<&str> {
+    text.lines().find_map(|line| line.strip_prefix("X-Cachewright="))
+}
+
 fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Option<Vec<ExistingServer>> {
     let (unit, unknowns) = load_unit(path, input, loader);
     let start = unit.last("ExecStart")?;
@@ -44,6 +49,10 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         ..Process::default()
     };
     for command in unit.all("ExecStartPre").into_iter().take(MAX_LOOKUPS) {
+        // `StartVars` knows what our own script does.
+        if command.value.ends_with("/start.sh") && unit_label(&input.text).is_some() {
+            continue;
+        }
         // Mount the server's file first, because this command may edit it.
         for line in [start, command] {
             prepare(&mut process, &line.value, path, loader);

@@ -1,0 +1,119 @@
+//! `check` of our own output finds what the spec does, and nothing else.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
+use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
+use cachewright_lint::example::{EXAMPLE_DAY, Example};
+use cachewright_render::MANIFEST;
+use cachewright_scan::check::{CheckOptions, check_inputs};
+use cachewright_scan::files::{AccessPolicy, ConfinedReader, Excludes};
+use cachewright_test_servers::files::write;
+use cachewright_test_servers::sampling::is_sampled;
+
+use super::inputs::{Input, specs};
+use super::{Exception, assert_law};
+
+const EXCEPTIONS: &[Exception] = &[
+    Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
+    Exception { input: "rules/tiny-slab-chunks", why: "no file of memcached on a host has its version" },
+    Exception { input: "rules/too-many-workers", why: "the finding is about the CPUs of the host" },
+    Exception { input: "rules/ignored-requirepass", why: "the ACL file is not rendered, so it is unknown" },
+    Exception { input: "rules/unseen-include", why: "the included file is not rendered, so it is unknown" },
+];
+
+/// What both a spec and its rendered files show. Hosts, intent and keyspaces are only in the spec.
+fn shared_facts(model: &Model) -> Facts {
+    let of_servers = Facts::of(&[
+        Fact::Settings,
+        Fact::Users,
+        Fact::DefaultUserRules,
+        Fact::ChannelDefault,
+        Fact::ProtectedMode,
+        Fact::Version,
+        Fact::Release,
+        Fact::SelfManaged,
+        Fact::HostNetwork,
+    ]);
+    // The nodes of a cluster get their roles at run time.
+    if model.servers().any(|deployment| deployment.in_cluster() && deployment.managed.is_none()) {
+        return of_servers;
+    }
+    of_servers.with(Facts::of(&[Fact::Roles, Fact::Replicas]))
+}
+
+/// The rules that `check` reports about rendered files. `None` if it has no reader for them, as for the request bodies
+/// of Redis Cloud.
+fn check_output(files: &[Artifact]) -> Option<BTreeSet<&'static Rule>> {
+    let dir = tempfile::tempdir().unwrap();
+    // `check` of a directory skips what it knows to be rendered: everything beside a manifest, and the files of hosts.
+    let mut paths: Vec<PathBuf> = Vec::new();
+    for file in files.iter().filter(|file| file.path != MANIFEST) {
+        write(&dir.path().join(&file.path), &file.bytes, 0o644);
+        let extension = Path::new(&file.path).extension().and_then(|extension| extension.to_str());
+        let is_manifest = ["compose.yaml", "kubernetes.yaml"].iter().any(|name| file.path.ends_with(name));
+        if is_manifest || matches!(extension, Some("service" | "tf")) {
+            paths.push(dir.path().join(&file.path));
+        }
+    }
+    if paths.is_empty() {
+        return None;
+    }
+    // The manifests need the files that their kustomization lists.
+    if dir.path().join("kustomization.yaml").exists() {
+        paths.retain(|path| !path.ends_with("kubernetes.yaml"));
+        paths.push(dir.path().to_owned());
+    }
+    let root = [dir.path().to_owned()];
+    let reader = ConfinedReader::for_inputs(&paths, AccessPolicy::Repository { allowed: &root });
+    let options =
+        CheckOptions { release: None, excludes: Excludes::default(), allowed_rules: &[], today: EXAMPLE_DAY };
+    let run = check_inputs(&reader, &paths, &options);
+    assert!(run.errors.is_empty() && !run.servers().is_empty(), "no server was read from {paths:?}");
+    Some(
+        run.results()
+            .flat_map(|(_, compiled)| compiled.diagnostics.iter().map(|finding| finding.rule))
+            .collect(),
+    )
+}
+
+fn violations(input: &Input) -> Vec<String> {
+    let compiled = compile_file(&input.path);
+    let Some(model) = compiled.checked_model() else { return Vec::new() };
+    let files = render_all(&model, &RenderOptions::default()).unwrap();
+    let Some(in_output) = check_output(&files) else { return Vec::new() };
+    // `[lints]` is not rendered, so the output has the default levels.
+    let by_default = cachewright_lint::check(&model);
+    let in_spec: BTreeSet<&Rule> = by_default.iter().map(|finding| finding.rule).collect();
+    let is_expected = |rule: &&&Rule| rule.enabled != Enabled::OptIn && rule.applies(shared_facts(&model));
+    let lost = in_spec.difference(&in_output).filter(is_expected);
+    // Lowering has findings too.
+    let is_new = |rule: &&&Rule| compiled.diagnostics.iter().all(|finding| finding.rule != **rule);
+    let new = in_output.difference(&in_spec).filter(is_new);
+    let lost = lost.map(|rule| format!("only the spec has {}", rule.name));
+    lost.chain(new.map(|rule| format!("only the output has {}", rule.name))).collect()
+}
+
+fn sampled(inputs: Vec<Input>, one_in: usize) -> Vec<Input> {
+    let numbered = inputs.into_iter().enumerate();
+    numbered.filter(|(number, _)| is_sampled(*number, one_in, 0)).map(|(_, input)| input).collect()
+}
+
+#[test]
+fn the_output_of_a_spec_has_its_findings() {
+    assert_law(&sampled(specs(), 2), &[], violations);
+}
+
+/// Most specs have few findings. These have one for each rule.
+#[test]
+fn the_output_of_a_rule_s_example_has_its_finding() {
+    let mut inputs = Vec::new();
+    for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault) {
+        let example = Example::failing(rule);
+        if example.is_spec() && example.layers.is_empty() {
+            inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &example.spec));
+        }
+    }
+    assert_law(&sampled(inputs, 1), EXCEPTIONS, violations);
+}
