@@ -92,6 +92,26 @@ fn a_value_stays_hidden_as_part_of_a_path_or_a_name() {
 }
 
 #[test]
+fn diff_hides_names_from_env_files_but_not_what_a_user_gains() {
+    let diff = |old: &str, new: &str| {
+        let [old, new] = [old, new].map(|command| format!("{COMPOSE}    command: {command}\n"));
+        let env = format!("A={CANARY}\n");
+        let repository = Repository::new(&[("old.yaml", &old), ("new.yaml", &new), (".env", &env)]);
+        let output = ["human", "json"]
+            .map(|format| {
+                repository.run(&format!("diff old.yaml new.yaml --format {format}")).output_and_log()
+            })
+            .concat();
+        assert!(!output.contains(CANARY), "{output}");
+        output
+    };
+    assert!(diff("--user $A on nopass +get ~*", "--hz 20").contains("user …"));
+    let sentinel = "sh -c 'touch /s; redis-sentinel /s --sentinel monitor $A 10.0.0.1 6379 QUORUM'";
+    assert!(diff(&sentinel.replace("QUORUM", "2"), &sentinel.replace("QUORUM", "3")).contains("watch …"));
+    assert!(diff("--user app on '>$A' ~* +set", "--user app on '>$A' ~* +set +get").contains("gains get"));
+}
+
+#[test]
 fn a_finding_about_a_hidden_value_keeps_its_advice() {
     for (command, value, expected) in [
         ("--maxmemory $A\n    mem_limit: 1g", "2gb", "may store 2gb"),

@@ -9,7 +9,7 @@ use super::types::{Action, Change, ComparedValue, Subject};
 use super::users::describe_edit;
 
 /// Stands for a name that must not be printed.
-pub(super) const HIDDEN_NAME: &str = "…";
+pub(crate) const HIDDEN_NAME: &str = "…";
 
 /// Longer values are reduced to what differs.
 const MAX_FULL_VALUES_LEN: usize = 60;

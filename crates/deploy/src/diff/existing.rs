@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Provenance, Sources, Span, Syntax};
+use cachewright_diagnostic::{Sources, Span, Syntax};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{AnyNode, Checked, Model, ServerConfig};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
@@ -11,6 +11,7 @@ use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use super::runtime::RuntimePart;
 use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
 use crate::change::hazards::ENABLE_AOF_FIRST;
+use crate::change::wording::HIDDEN_NAME;
 use crate::change::{Action, Change, ComparedValue, Subject};
 
 /// Existing servers with the spec that was imported from them.
@@ -90,6 +91,28 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     if needs_restart && matches!(change.action, Some(Action::Commands(_))) {
         change.action = Some(Action::Restart);
     }
+    hide_name(change, [old, new]);
+}
+
+/// The name of a user, a primary or an unknown setting can come from an env file too.
+fn hide_name(change: &mut Change, sides: [&ImportedServer<'_>; 2]) {
+    let (Subject::User(text) | Subject::Watch(text) | Subject::Setting(text)) = &mut change.subject else {
+        return;
+    };
+    // The name of a primary is followed by what differs.
+    let name = text.split(' ').next().unwrap_or_default();
+    if !sides.iter().any(|side| side.server.has_confidential_name(name, side.sources())) {
+        return;
+    }
+    let length = name.len();
+    text.replace_range(..length, HIDDEN_NAME);
+    if let Some(hazard) = &mut change.hazard {
+        hazard.user = None;
+    }
+    // The commands have the name too.
+    if matches!(change.action, Some(Action::Commands(_))) {
+        change.action = Some(Action::Restart);
+    }
 }
 
 struct ImportedServer<'m> {
@@ -130,7 +153,7 @@ impl ImportedServer<'_> {
     }
 
     fn has_confidential_users(&self) -> bool {
-        self.user_lines().iter().any(|span| self.sources().mapped(*span).has(Provenance::Confidential))
+        self.server.has_confidential_users(self.sources())
     }
 
     /// Whether the command line sets it, rather than a file.

@@ -14,7 +14,7 @@ mod pieces;
 mod public_words;
 mod stand_ins;
 
-use cachewright_diagnostic::{SourceId, Sources};
+use cachewright_diagnostic::{Provenance, SourceId, Sources};
 
 use self::pieces::{Context, pieces};
 pub(crate) use self::public_words::PublicWords;
@@ -62,6 +62,27 @@ pub(crate) fn release_public_text(
     }
     for server in servers {
         server.public_words = words.clone();
+    }
+}
+
+impl ExistingServer {
+    /// Whether a name that was taken from its configuration must not be printed.
+    pub fn has_confidential_name(&self, name: &str, sources: &Sources) -> bool {
+        let has_name = |id: SourceId| sources.get(id).text.to_lowercase().contains(&name.to_lowercase());
+        !self.is_public(name) && config_sources(self).into_iter().any(has_name)
+    }
+
+    /// Whether the name or a rule of a user is confidential. Passwords do not count: they are never shown anyway.
+    pub fn has_confidential_users(&self, sources: &Sources) -> bool {
+        config_sources(self).into_iter().any(|id| {
+            let text = sources.mapped_source(id);
+            pieces(&text, self.kind).into_iter().any(|piece| {
+                let span = Sources::span(id, piece.range.clone());
+                piece.context != Context::Kept
+                    && text.slice(piece.range).has(Provenance::Confidential)
+                    && sources.line(span).trim_start().to_ascii_lowercase().starts_with("user")
+            })
+        })
     }
 }
 
