@@ -4,6 +4,7 @@
 
 mod checked_renders;
 mod coverage;
+mod import;
 mod inputs;
 mod own_output;
 mod same_edit;

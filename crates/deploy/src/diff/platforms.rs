@@ -2,6 +2,7 @@
 
 use cachewright_model::{AnyNode, Model};
 use cachewright_platforms::{backend, image};
+use cachewright_servers::value::format_size;
 
 use crate::change::managed::{self, OldSide, replacement};
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -90,6 +91,11 @@ pub(super) fn adjust_for_container(old: &AnyNode<'_>, new: &AnyNode<'_>, changes
     if before != after {
         let text = |port: Option<u16>| port.map_or_else(|| "none".to_owned(), |port| port.to_string());
         changes.push(changed("published ports", text(before), text(after)));
+    }
+    let [before, after] = [old, new].map(|node| Some(node.container()?.memory?.0));
+    if before != after {
+        let text = |limit: Option<u64>| limit.map_or_else(|| "derived".to_owned(), format_size);
+        changes.push(changed("memory limit", text(before), text(after)));
     }
     for change in changes.iter_mut() {
         if matches!(change.action, Some(Action::Commands(_)) | None) {

@@ -29,8 +29,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         let listens = node_reachability(model, &deployment.shared_settings, node)
             .is_some_and(|reach| reach > Reachability::Host);
         // Without `bind`, the operator expects the server to be local, unless it is in a container.
-        let is_meant_for_others =
-            deployment.setting(node, "bind").is_some() || deployment.platform().has_containers();
+        // A spec says the same with the server's default on a host that only has a loopback address.
+        let is_local = |bind| model.host(node.host).is_loopback() && deployment.is_default(bind);
+        let is_meant_for_others = deployment.setting(node, "bind").is_some_and(|bind| !is_local(bind))
+            || deployment.platform().has_containers();
         listens && is_meant_for_others && refuses_other_hosts(deployment, node)
     };
     let node = deployment.nodes.iter().find(refuses)?;

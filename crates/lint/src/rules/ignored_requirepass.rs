@@ -42,7 +42,9 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let inherits_password = user.derived_from.is_some()
         && !deployment.declares_users()
         && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
-    if inherits_password || matches!(password.origin, Origin::Derived(..)) {
+    // One secret for both is the usual way to keep tools that read `requirepass` working, and they rotate together.
+    let has_same_secret = user.plain_password().is_some_and(|own| password.secret() == Some(own));
+    if inherits_password || has_same_secret || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
     let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");

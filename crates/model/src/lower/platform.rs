@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 use crate::spec::{
-    DataDir, DeploymentSpec, HostSpec, NameMap, PinRole, PinSpec, Platform, Port, Replicas, Spec, TlsSpec,
-    TopologyKind,
+    ByteSize, ContainerSpec, DataDir, DeploymentSpec, HostSpec, NameMap, PinRole, PinSpec, Platform, Port,
+    Replicas, Spec, TlsSpec, TopologyKind,
 };
 use crate::topology::{Host, NO_ADDRESS_SUFFIX, sentinels_dir};
 
@@ -39,6 +39,8 @@ struct Group<'a> {
     name: &'a str,
     span: Span,
     platform: Platform,
+    /// The limit of each container.
+    memory: Option<Spanned<ByteSize>>,
 }
 
 pub(crate) fn namespace(spec: &Spec) -> Option<Spanned<String>> {
@@ -56,23 +58,35 @@ pub(super) fn expand(declared: &Spec, diagnostics: &mut Diagnostics) -> Option<E
     let mut spec = declared.clone();
     let (hosts, names, ignored_hosts) = Default::default();
     let mut expander = Expander { declared, hosts, names, ignored_hosts, diagnostics };
-    let group = |name, span, own: &mut Option<Spanned<Platform>>| {
+    let group = |name,
+                 span,
+                 own: &mut Option<Spanned<Platform>>,
+                 container: Option<&Spanned<ContainerSpec>>| {
         *own = own.or(declared.platform);
-        Some(Group { name, span, platform: own.as_ref()?.value }).filter(|group| !group.platform.has_hosts())
+        let platform = own.as_ref()?.value;
+        let memory =
+            if platform.has_containers() { container.and_then(|container| container.memory) } else { None };
+        (!platform.has_hosts()).then_some(Group { name, span, platform, memory })
     };
     for (name, record) in spec.redis.named_mut().chain(spec.valkey.named_mut()) {
-        if let Some(group) = group(name.value.as_str(), name.span, &mut record.platform) {
+        if let Some(group) =
+            group(name.value.as_str(), name.span, &mut record.platform, record.container.as_ref())
+        {
             expander.servers(group, record);
         }
     }
     for (name, record) in spec.memcached.named_mut() {
-        if let Some(group) = group(name.value.as_str(), name.span, &mut record.platform) {
+        if let Some(group) =
+            group(name.value.as_str(), name.span, &mut record.platform, record.container.as_ref())
+        {
             record.hosts = Some(expander.list(group, record.count, record.hosts.take(), 1));
             (record.service, record.install_dir) = (None, None);
         }
     }
     for (name, record) in spec.sentinels.named_mut() {
-        if let Some(group) = group(name.value.as_str(), name.span, &mut record.platform) {
+        if let Some(group) =
+            group(name.value.as_str(), name.span, &mut record.platform, record.container.as_ref())
+        {
             let group = Group { name: &sentinels_dir(name), ..group };
             record.hosts = Some(expander.list(group, record.count, record.hosts.take(), DEFAULT_SENTINELS));
             (record.service, record.install_dir, record.data_dir) = (None, None, Some(volume(group)));
@@ -215,7 +229,7 @@ impl Expander<'_> {
                     .replace("{namespace}", &namespace),
                 None => format!("{}{NO_ADDRESS_SUFFIX}", name.value),
             };
-            let mut spec = HostSpec::default();
+            let mut spec = HostSpec { memory: group.memory, ..HostSpec::default() };
             if let Some(zones) = capabilities.zones {
                 spec.zone = Some(at(format!("zone-{}", (first_zone + index) % zones + 1)));
             }

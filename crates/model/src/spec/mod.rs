@@ -44,7 +44,7 @@ pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
     LoadedModules, ObserverSpec, PinRole, Scores, ServiceSpec, ValueEncoding,
 };
-pub(crate) use self::scalars::literal_secret_error;
+pub(crate) use self::scalars::{ByteSize, literal_secret_error};
 pub use self::scalars::{Date, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
 pub(crate) use self::secrets::literal_secrets;
 pub use self::sizes::Sizes;

@@ -164,11 +164,13 @@ impl Pod {
         let mut names: Vec<String> =
             files.iter().filter_map(|file| file.path.rsplit('/').next()).map(str::to_owned).collect();
         names.sort();
+        let declared = node.container().and_then(|container| container.memory);
+        let needed = memory.get(&node.host()).map(|bytes| bytes.div_ceil(1 << 20) + SPARE_MIB);
         Pod {
             name: node.id().0.clone(),
             port: node.node.port,
             published_port: node.deployment.published_port().map(|port| port.value),
-            memory_mib: memory.get(&node.host()).map(|bytes| bytes.div_ceil(1 << 20) + SPARE_MIB),
+            memory_mib: declared.map(|size| size.0.div_ceil(1 << 20)).or(needed),
             // memcached.argv has reported any error.
             arguments: node.config().is_none().then(|| memcached::arguments(node.node).unwrap_or_default()),
             files: names,

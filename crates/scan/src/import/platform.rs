@@ -15,10 +15,11 @@ use super::{ImportedSpec, Note, Severity};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, SpecDraft};
 
 /// In a container, the spec decides how the server is reached and supervised. Old names and addresses would be wrong.
-const PROVIDED_SETTINGS: [&str; 18] = [
+const PROVIDED_SETTINGS: [&str; 20] = [
     "announce-hostnames",
     "announce-ip",
     "announce-port",
+    "bind",
     "cluster-announce-bus-port",
     "cluster-announce-hostname",
     "cluster-announce-ip",
@@ -27,6 +28,7 @@ const PROVIDED_SETTINGS: [&str; 18] = [
     "daemon",
     "daemonize",
     "dir",
+    "listen",
     "logfile",
     "pidfile",
     "replica-announce-ip",
@@ -121,24 +123,29 @@ fn own_obstacle(server: &ExistingServer, endpoint: &Endpoint) -> Option<&'static
 
 /// Keeps the settings that the platform provides out of the spec.
 pub(super) fn withhold_provided(instance: &ImportedInstance<'_>, original: &mut Original<'_>) {
-    if !instance.platform.has_containers() {
-        return;
-    }
-    let has_plain_port = instance.text_setting(&["port"]).as_deref() != Some("0");
-    for key in original.spans.keys() {
-        let LineKey::Setting(setting) = key else { continue };
-        let is_provided = match setting.name() {
-            // One that could not be read may be narrower than the platform's, and keeps its own note.
-            "bind" | "listen" => !original.withheld.contains_key(key),
-            "user" => instance.server.kind == ConfigKind::Memcached,
-            // All containers of a cluster have the same port.
-            "port" => instance.endpoint.cluster.is_some() && has_plain_port,
-            name => PROVIDED_SETTINGS.contains(&name),
-        };
-        if is_provided {
+    for key in original.spans.keys().filter(|key| provides(instance, key)) {
+        // Addresses that could not be read may be narrower than the platform's, so they keep their own note.
+        let is_address =
+            matches!(key, LineKey::Setting(setting) if matches!(setting.name(), "bind" | "listen"));
+        if !(is_address && original.withheld.contains_key(key)) {
             original.withheld.insert(key.clone(), LineOutcome::Provided);
         }
     }
+}
+
+/// Whether the spec decides this for the server's container.
+pub(super) fn provides(instance: &ImportedInstance<'_>, key: &LineKey) -> bool {
+    let LineKey::Setting(setting) = key else { return false };
+    instance.platform.has_containers()
+        && match setting.name() {
+            "user" => instance.server.kind == ConfigKind::Memcached,
+            // All containers of a cluster have the same port.
+            "port" => {
+                instance.endpoint.cluster.is_some()
+                    && instance.text_setting(&["port"]).as_deref() != Some("0")
+            }
+            name => PROVIDED_SETTINGS.contains(&name),
+        }
 }
 
 /// What the spec does not take over from the containers.
@@ -163,9 +170,6 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
                 port.span,
                 "the spec does not publish this port: before you do, make sure that the server needs a login",
             );
-        }
-        if let Some(limit) = runtime.memory_limit {
-            add(limit.span, "the memory limit is left out: the spec derives one from the server's own limit");
         }
     }
     notes

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag, builtin};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, Owner, Rule, Sources, Span, Tag, builtin};
 use cachewright_model::spec::Date;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
@@ -27,6 +27,11 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
             remove_entries(&mut draft.root, span);
         }
         if draft.root == before {
+            for error in diagnostics.iter().filter(|found| found.level == Level::Error) {
+                soften_guessed_login(draft, error);
+            }
+        }
+        if draft.root == before {
             // One rule can report both errors and warnings.
             let has_error =
                 |rule| diagnostics.iter().any(|other| other.rule == rule && other.level == Level::Error);
@@ -42,6 +47,22 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
         }
     }
     allowed
+}
+
+/// The logins of a primary that is not in the input are unknown. Opening it to its peers would be a dangerous guess, so
+/// the finding stays, as a warning.
+fn soften_guessed_login(draft: &mut SpecDraft, error: &Diagnostic) {
+    let is_about_logins =
+        error.rule.is_lint() && error.rule.needs.iter().any(|facts| facts.has(Fact::SharedLogins));
+    let guessed = draft.guessed.iter().find(|(_, name)| error.owner == Some(Owner::Deployment(name.clone())));
+    let Some((section, name)) = guessed.filter(|_| is_about_logins) else { return };
+    for (key, value) in [("level", "warn"), ("reason", "its primary was not imported")] {
+        set_path(
+            &mut draft.root,
+            &[section, name, "lints", error.rule.name, key],
+            RawValue::Text(value.to_owned()),
+        );
+    }
 }
 
 fn may_allow(rule: &'static Rule) -> bool {

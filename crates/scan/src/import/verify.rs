@@ -10,6 +10,7 @@ use cachewright_servers::value::Value;
 
 use super::lines::{LineKey, LineOutcome, LineReport};
 use super::original::{Original, untyped};
+use super::platform;
 use super::rendered::Rendered;
 use crate::ImportedInstance;
 
@@ -65,7 +66,9 @@ pub(super) fn compare(
             }
         }
         for (key, outcome) in node.iter().flat_map(|node| other_differences(&original, node)) {
-            report(instance.server.declaration.span, Some(&key), outcome);
+            if !platform::provides(instance, &key) {
+                report(instance.server.declaration.span, Some(&key), outcome);
+            }
         }
     }
     reports.into_iter().collect()

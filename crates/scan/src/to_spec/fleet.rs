@@ -9,6 +9,7 @@ use cachewright_model::sentinels_dir;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Platform, TopologyKind, is_name};
 use cachewright_servers::catalog::{Engine, Modules, Target};
+use cachewright_servers::value::format_size;
 
 use super::ConfigKind;
 use super::groups::{ServerGroup, group_sentinels, group_servers};
@@ -34,6 +35,8 @@ pub(crate) struct SpecDraft {
     pub root: RawTable,
     /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
+    /// (Root table, name) of the deployments whose primary is not in the input.
+    pub guessed: BTreeSet<(&'static str, String)>,
     /// The indexes of the instances whose port the spec publishes.
     pub published: BTreeSet<usize>,
     /// What the input leaves open, and the user should confirm.
@@ -138,6 +141,19 @@ impl<'i> SkeletonBuilder<'i, '_> {
         containers(prefix, members.len())
     }
 
+    /// A deployment has one limit for all of its containers: the highest. One without a limit makes it unlimited.
+    fn add_memory_limit(&mut self, record: RecordPath<'_>, members: &[usize]) {
+        let limit = |index: &usize| {
+            let instance = &self.instances[*index];
+            let limit = instance.server.runtime.as_ref()?.memory_limit?.value;
+            instance.platform.has_containers().then_some(limit)
+        };
+        let limits: Option<Vec<u64>> = members.iter().map(limit).collect();
+        if let Some(highest) = limits.and_then(|limits| limits.into_iter().max()) {
+            self.set(record, &["container", "memory"], text(&format_size(highest)));
+        }
+    }
+
     fn add_record(
         &mut self,
         record: RecordPath<'_>,
@@ -235,6 +251,10 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let port = primary_port.or(first.map(|first| first.port)).unwrap_or(6379);
         let platform = group.platform(self.instances);
         self.add_record(record, (platform, target), port, 6379);
+        self.add_memory_limit(record, &group.members);
+        if group.unimported_primary.is_some() {
+            self.draft.guessed.insert((record.0, group.name.clone()));
+        }
         self.set(record, &["topology"], text(group.topology.name()));
         let hosts = match group.topology {
             TopologyKind::Standalone => {
@@ -391,18 +411,9 @@ impl<'i> SkeletonBuilder<'i, '_> {
             self.add_down_nodes(record, &mut hosts, &down, first.port);
             self.set(record, &["hosts"], list(&hosts));
         }
-        // Containers are declared together, but other sentinels' files may just not have been given.
-        let quorum = monitors.iter().filter_map(|monitor| Some(monitor.quorum?.value)).max();
-        let needed = if first.server.is_named_container() || !first.platform.has_hosts() {
-            0
-        } else {
-            quorum.unwrap_or(0).min(MAX_SENTINELS)
-        };
-        for number in hosts.len() + 1..=needed.try_into().unwrap_or(0) {
-            hosts.push(self.hosts.add_placeholder(&format!("sentinel-{number}")));
-            self.set(record, &["hosts"], list(&hosts));
-        }
+        self.add_unseen_sentinels(record, members, monitored, &mut hosts);
         self.add_record(record, (first.platform, first.target), first.port, 26379);
+        self.add_memory_limit(record, members);
         self.add_nodes(record, &hosts, 0, members, first.port);
         let mut targets = monitored.iter().map(|group| self.target(group)).chain([first.target]);
         if targets.any(|target| target.engine != Engine::Redis) {
@@ -427,6 +438,42 @@ impl<'i> SkeletonBuilder<'i, '_> {
                 self.set(deployment, &["replication", "password"], password.clone());
             }
         }
+    }
+
+    /// Adds sentinels up to the quorum where `check` does not take those in the input to be all: one service may be
+    /// scaled, and two files may be templates for more.
+    fn add_unseen_sentinels(
+        &mut self,
+        record: RecordPath<'_>,
+        members: &[usize],
+        monitored: &[&ServerGroup],
+        hosts: &mut Vec<String>,
+    ) {
+        let first = &self.instances[members[0]];
+        let all_from = if first.platform.has_hosts() { 3 } else { 2 };
+        let quorum = monitored.iter().filter_map(|group| Some(self.monitor(group)?.quorum?.value)).max();
+        let needed = usize::try_from(quorum.unwrap_or(0).min(MAX_SENTINELS)).unwrap_or(0);
+        if needed <= hosts.len() || (members.len() >= all_from && first.server.live.is_none()) {
+            return;
+        }
+        let (name, found) = (record.1, hosts.len());
+        self.draft
+            .assumptions
+            .push(format!("`{name}` has {needed} sentinels for its quorum, but the input only {found}"));
+        if !first.platform.has_hosts() {
+            return self.set(record, &["count"], count(needed));
+        }
+        // No other machine could reach a primary on loopback.
+        let is_local = first.endpoint.primaries().any(|address| address.is_loopback());
+        for number in found + 1..=needed {
+            let host = if is_local {
+                hosts[0].clone()
+            } else {
+                self.hosts.add_placeholder(&format!("sentinel-{number}"))
+            };
+            hosts.push(host);
+        }
+        self.set(record, &["hosts"], list(hosts));
     }
 
     fn sentinel_table(&self, set: &str, group: &ServerGroup, monitor: &MonitoredPrimary) -> RawTable {
@@ -460,6 +507,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             let record = ("memcached", name.as_str());
             let hosts = self.place(record, &name, &members);
             self.add_record(record, (first.platform, first.target), port, 11211);
+            self.add_memory_limit(record, &members);
             self.add_nodes(record, &hosts, 0, &members, port);
             taken.insert(name);
         }

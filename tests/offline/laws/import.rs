@@ -1,0 +1,241 @@
+//! `check` finds the same in files and in their import, which keeps their platform and adds no error.
+//!
+//! `tests/servers/import_live.rs` has the other half: an import has no drift against the servers that it came from.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use cachewright_diagnostic::{Fact, Facts, Level, Rule};
+use cachewright_lint::Compiled;
+use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
+use cachewright_model::AnyNode;
+use cachewright_scan::Stack;
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::files::AccessPolicy;
+use cachewright_scan::import::{ImportedSpec, Severity, import};
+use cachewright_scan::input::read_stack;
+use cachewright_test_fleets::generated::TOPOLOGIES;
+use cachewright_test_servers::corpus::Corpus;
+use cachewright_test_servers::corpus_tests;
+use cachewright_test_servers::sampling::is_sampled;
+
+use super::inputs::{Input, corpus_files, existing_files};
+use super::{Exception, assert_law};
+
+/// What both files and specs can show. Only files have a container's mounts and probes, and only specs have hosts.
+const SHARED_FACTS: [Fact; 9] = [
+    Fact::Lines,
+    Fact::Settings,
+    Fact::Users,
+    Fact::DefaultUserRules,
+    Fact::ProtectedMode,
+    Fact::SelfManaged,
+    Fact::Roles,
+    Fact::Replicas,
+    Fact::Version,
+];
+
+fn rules(compiled: &Compiled) -> BTreeSet<&'static Rule> {
+    compiled.diagnostics.iter().map(|finding| finding.rule).collect()
+}
+
+fn read(path: &Path) -> Option<Stack> {
+    let stack = read_stack(&[path.to_owned()], AccessPolicy::Repository { allowed: &[] }).ok()?;
+    // What `import` cannot tell about a managed cache goes into `to-do`, which `check` is meant to reject.
+    (!stack.servers.is_empty()).then_some(stack)
+}
+
+fn violations(stack: &Stack) -> Vec<String> {
+    let Ok(imported) = import("imported", stack, None, EXAMPLE_DAY) else { return Vec::new() };
+    let files = check_stack(stack, None, EXAMPLE_DAY);
+    // The spec allows the warnings that the servers already run with, but they must be there.
+    let spec = compile_example(&imported.text.replace("level = \"allow\"", "level = \"warn\""), &[]);
+    let mut violations = lost_platforms(stack, &imported);
+    // `import` says what it could not read or had to leave out. The spec then describes another server.
+    if imported.severity() == Severity::Unknown
+        || imported.lines.iter().any(|line| line.outcome.severity() == Some(Severity::Error))
+    {
+        return violations;
+    }
+    let (in_files, in_spec) = (rules(&files), rules(&spec));
+    for error in spec.diagnostics.iter().filter(|finding| finding.level == Level::Error) {
+        if !in_files.contains(error.rule) {
+            violations.push(format!("the spec has a new error, {}: {}", error.rule.name, error.title));
+        }
+    }
+    let Some(model) = &spec.model else { return violations };
+    // A spec has every node, so it also has findings about those that `import` made up.
+    let has_guessed_nodes = AnyNode::all(model).count() > imported.nodes.len();
+    for rule in in_spec.difference(&in_files) {
+        if rule.applies(Facts::of(&SHARED_FACTS)) && !has_guessed_nodes {
+            violations.push(format!("only the spec has {}", rule.name));
+        }
+    }
+    for rule in
+        in_files.difference(&in_spec).filter(|rule| rule.is_lint() && rule.applies(model.knowledge.known))
+    {
+        violations.push(format!("only the files have {}", rule.name));
+    }
+    violations
+}
+
+/// A container may only move to a host with a note that says why.
+fn lost_platforms(stack: &Stack, imported: &ImportedSpec) -> Vec<String> {
+    let is_explained = imported.notes.iter().any(|note| note.message.contains("on a host, and not on"));
+    let mut violations = Vec::new();
+    for node in imported.compiled.model.iter().flat_map(AnyNode::all) {
+        let server = imported.nodes.get(&node.name()).map(|index| &stack.servers[*index]);
+        if let Some(runtime) = server.and_then(|server| server.runtime.as_ref())
+            && runtime.platform != node.platform()
+            && !is_explained
+        {
+            violations.push(format!("{} is no longer on {}", node.name(), runtime.platform.title()));
+        }
+    }
+    violations
+}
+
+fn violations_of(input: &Input) -> Vec<String> {
+    read(&input.path).as_ref().map(violations).unwrap_or_default()
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn the_laws_hold_for_examples_and_cases() {
+    const UNPUBLISHED: &str = "a spec cannot publish this port, so its server is not open; a note says so";
+    let exceptions = [
+        Exception { input: "cases/published-sentinel/compose.yaml", why: UNPUBLISHED },
+        Exception { input: "cases/manifest-mistakes/external.yaml", why: UNPUBLISHED },
+        Exception {
+            input: "cases/chart-primary-restarts-empty/compose.yaml",
+            why: "it moves to hosts, where start.sh protects the replicas, but other machines can connect",
+        },
+    ];
+    let is_exception = |input: &Input| exceptions.iter().any(|exception| exception.input == input.name);
+    let inputs = existing_files().into_iter().enumerate();
+    let inputs = inputs.filter(|(number, input)| is_sampled(*number, 3, 0) || is_exception(input));
+    assert_law(&inputs.map(|(_, input)| input).collect::<Vec<_>>(), &exceptions, violations_of);
+}
+
+fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
+    let inputs = corpus_files(corpus, &["redis", "sentinel", "memcached"]).into_iter().enumerate();
+    let sample = inputs.filter(|(number, _)| is_sampled(*number, 4, 0)).map(|(_, input)| input);
+    assert_law(&sample.collect::<Vec<_>>(), &[], violations_of);
+}
+
+corpus_tests!(
+    #[ignore = "is slow: run scripts/test"]
+    the_laws_hold_for_the_corpus
+);
+
+/// Containers as people write them, with some of the usual mistakes.
+#[derive(Debug, Clone)]
+struct Containers {
+    topology: &'static str,
+    in_pods: bool,
+    /// How the others name the primary. In a Compose file, its port 6379 is published as 7001.
+    primary: &'static str,
+    login: &'static str,
+    settings: &'static str,
+}
+
+fn all_containers() -> Vec<Containers> {
+    let mut settings =
+        ["", "--hz 200", "--appendonly yes --bind 0.0.0.0", "--replica-read-only no"].into_iter().cycle();
+    let primaries = ["main 6379", "MAIN 6379", "main. 6379", "host.docker.internal 7001", "box 7001"];
+    let places =
+        primaries.map(|primary| (false, primary)).into_iter().chain([(true, "main.default.svc 6379")]);
+    let mut all = Vec::new();
+    for (in_pods, primary) in places {
+        for topology in TOPOLOGIES {
+            for login in ["", "--requirepass word", "--requirepass word --masterauth word"] {
+                all.push(Containers {
+                    topology,
+                    in_pods,
+                    primary,
+                    login,
+                    settings: settings.next().unwrap(),
+                });
+            }
+        }
+    }
+    all
+}
+
+impl Containers {
+    /// The name and the shell command of each.
+    fn commands(&self) -> Vec<(String, String)> {
+        let primary = self.primary;
+        let server = format!("exec redis-server --maxmemory 100mb {} {}", self.login, self.settings);
+        let numbered = |name: &str, count: usize, command: &str| -> Vec<_> {
+            (1..=count).map(|number| (format!("{name}-{number}"), command.to_owned())).collect()
+        };
+        if self.topology == "cluster" {
+            return numbered("node", 6, &format!("{server} --cluster-enabled yes"));
+        }
+        let mut commands = vec![("main".to_owned(), server.clone())];
+        if self.topology != "standalone" {
+            commands.extend(numbered("copy", 2, &format!("{server} --replicaof {primary}")));
+        }
+        if self.topology == "sentinel" {
+            let mut lines = vec!["resolve-hostnames yes".to_owned(), format!("monitor kv {primary} 2")];
+            if !self.login.is_empty() {
+                lines.push("auth-pass kv word".to_owned());
+            }
+            let writes: Vec<_> =
+                lines.iter().map(|line| format!("echo sentinel {line} >> /data/s.conf")).collect();
+            commands.extend(numbered(
+                "watch",
+                3,
+                &format!("{}; exec redis-sentinel /data/s.conf", writes.join("; ")),
+            ));
+        }
+        commands
+    }
+
+    fn file(&self) -> (&'static str, String) {
+        let mut text = String::from(if self.in_pods { "" } else { "services:\n" });
+        for (name, command) in self.commands() {
+            let container = format!("image: 'redis:8.8', command: [sh, -c, '{command}']");
+            if self.in_pods {
+                writeln!(
+                    text,
+                    "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, labels: {{app: {name}}}}}\n\
+                     spec: {{containers: [{{name: kv, {container}}}]}}\n\
+                     ---\napiVersion: v1\nkind: Service\nmetadata: {{name: {name}}}\n\
+                     spec: {{selector: {{app: {name}}}, ports: [{{port: 6379}}]}}"
+                )
+            } else {
+                // On a private address, so that only the standalone server, whose spec can say so, is open.
+                let address = if self.topology == "standalone" { "" } else { "172.17.0.1:" };
+                let ports = if name == "main" { format!("'{address}7001:6379'") } else { String::new() };
+                writeln!(
+                    text,
+                    "  {name}: {{{container}, ports: [{ports}], extra_hosts: ['box:host-gateway']}}"
+                )
+            }
+            .unwrap();
+        }
+        (if self.in_pods { "pods.yaml" } else { "compose.yaml" }, text)
+    }
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn the_laws_hold_for_generated_containers() {
+    for (_, containers) in all_containers().iter().enumerate().filter(|(number, _)| is_sampled(*number, 5, 0))
+    {
+        let (name, text) = containers.file();
+        let stack = Stack::from_memory(&[(name, &text)]);
+        assert_eq!(violations(&stack), [""; 0], "{text}");
+        // None of these may pass because something is unknown, or because it has moved to hosts.
+        let imported = import("imported", &stack, None, EXAMPLE_DAY).unwrap();
+        let platform = if containers.in_pods { "kubernetes" } else { "compose" };
+        for line in [format!("platform = \"{platform}\""), format!("topology = \"{}\"", containers.topology)]
+        {
+            assert!(imported.text.lines().any(|own| own == line), "{text}\n{}", imported.text);
+        }
+        assert_ne!(imported.severity(), Severity::Unknown, "{}", imported.text);
+    }
+}
