@@ -1,7 +1,9 @@
 //! What it takes to change a setting on a server of our own: a command, or a restart. Containers and managed services
 //! replace this with their own cost.
 
-use cachewright_model::{ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, SettingKey};
+use cachewright_model::{
+    ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, SettingKey, ValueOrigin,
+};
 use cachewright_servers::catalog::{directive, memcached, sentinel};
 use cachewright_servers::value::Value;
 
@@ -19,6 +21,8 @@ pub(super) fn action(difference: &SettingDifference, new: &ServerConfig) -> Acti
     let command = match new.kind {
         // The running version does not have the setting.
         _ if old.value == ConfigValue::Unsupported => None,
+        // No line has changed: it follows from another setting, or from the version.
+        _ if old.origin == ValueOrigin::Default && wanted.origin == ValueOrigin::Default => None,
         NodeKind::Server => config_set(key, wanted, new),
         NodeKind::Sentinel => sentinel_set(key, wanted, new),
         NodeKind::Memcached => memcached_command(key, wanted, new).map(|line| ServerCommand::new([&*line])),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cachewright_servers::catalog::{Target, directives, memcached, sentinel};
 use cachewright_servers::value::{Value, option_value_to_stat};
 
-use super::defaults::is_shorthand;
+use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
 use super::modules::{LOADMODULE, ModuleDifference, compare_modules};
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, ValueOrigin};
@@ -64,7 +64,12 @@ fn keys_with_defaults(old: &ServerConfig, new: &ServerConfig) -> Vec<SettingKey>
     let setting = |name: &str| SettingKey::Setting(name.to_owned());
     match new.kind {
         NodeKind::Server => directives(target).iter().map(|directive| setting(directive.name)).collect(),
-        NodeKind::Memcached => memcached::options().iter().map(|option| setting(option.name)).collect(),
+        NodeKind::Memcached => memcached::options()
+            .iter()
+            .map(|option| option.name)
+            .chain([DETAIL_ENABLED])
+            .map(setting)
+            .collect(),
         // Most directives of redis.conf mean nothing to a sentinel.
         NodeKind::Sentinel => {
             let own = sentinel::directives(target).iter();

@@ -45,8 +45,7 @@ impl ServerConfig {
                 }
                 LRU_SEGMENTED => ConfigValue::Known(Value::Bool(true)),
                 // `-D` turns on statistics by key prefix.
-                DETAIL_ENABLED if self.has_option("D") => VARYING,
-                DETAIL_ENABLED => ConfigValue::Known(Value::Bool(false)),
+                DETAIL_ENABLED => ConfigValue::Known(Value::Bool(self.has_option("D"))),
                 _ => ConfigValue::Unset,
             },
             Definition::NotInCatalog => ConfigValue::Unset,

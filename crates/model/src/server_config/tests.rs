@@ -90,6 +90,16 @@ fn a_negated_option_of_memcached_is_the_option_turned_off() {
 }
 
 #[test]
+fn an_option_with_its_default_value_can_still_change_a_memcached() {
+    let target = target(Engine::Memcached, "1.6.38");
+    let with =
+        |option, value| certain_differences(&written(target, &[]), &written(target, &[(option, value)]));
+    assert_eq!(with("D", ":"), ["detail_enabled"]);
+    assert_eq!(with("temporary_ttl", "61"), ["temporary_ttl"]);
+    assert_eq!(with("threads", "4"), [""; 0]);
+}
+
+#[test]
 fn a_module_is_identified_by_its_file() {
     let target = target(Engine::Redis, "7.2.4");
     let with = |line| written(target, &[("loadmodule", line)]);
