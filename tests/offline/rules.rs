@@ -1,6 +1,6 @@
 //! The rules register themselves in several crates, so only the whole program knows them all.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cachewright_diagnostic::{Enabled, Rule, RuleGroup};
@@ -60,19 +60,28 @@ fn production_code() -> Vec<(String, String)> {
 fn only_its_own_file_names_a_rule() {
     // Its help shows `explain` with the name of a rule.
     const EXAMPLES: &str = "src/cli/help.rs";
-    let (files, mut own_files, mut others) = (production_code(), 0, Vec::new());
-    for rule in Rule::all() {
-        let (module, quoted) = (rule.name.replace('-', "_"), format!("\"{}\"", rule.name));
-        let own_path = format!("/src/rules/{module}");
-        if !files.iter().any(|(path, code)| path.contains(&own_path) && code.contains(&quoted)) {
-            continue;
-        }
-        own_files += 1;
-        let constant = format!("{module}::RULE");
-        for (path, code) in files.iter().filter(|(path, _)| !path.contains(&own_path) && path != EXAMPLES) {
-            if code.contains(&quoted) || code.contains(&constant) {
-                others.push(format!("{path} names {}", rule.name));
+    let files = production_code();
+    // The files that have each name: as a string, or as the module of a `RULE`.
+    let mut mentions: BTreeMap<String, BTreeSet<&str>> =
+        Rule::all().map(|rule| (rule.name.to_owned(), BTreeSet::new())).collect();
+    for (path, code) in files.iter().filter(|(path, _)| path != EXAMPLES) {
+        let modules = code
+            .match_indices("::RULE")
+            .filter_map(|(end, _)| code[..end].rsplit(|c: char| !c.is_alphanumeric() && c != '_').next());
+        let modules: Vec<String> = modules.map(|module| module.replace('_', "-")).collect();
+        for name in code.split('"').chain(modules.iter().map(String::as_str)) {
+            if let Some(paths) = mentions.get_mut(name) {
+                paths.insert(path);
             }
+        }
+    }
+    let (mut own_files, mut others) = (0, Vec::new());
+    for (name, paths) in &mentions {
+        let own_path = format!("/src/rules/{}", name.replace('-', "_"));
+        if paths.iter().any(|path| path.contains(&own_path)) {
+            own_files += 1;
+            let elsewhere = paths.iter().filter(|path| !path.contains(&own_path));
+            others.extend(elsewhere.map(|path| format!("{path} names {name}")));
         }
     }
     assert!(own_files > 100, "only {own_files} rules were found");

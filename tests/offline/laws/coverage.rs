@@ -96,14 +96,14 @@ fn single_file_specs() -> Vec<Input> {
         }
     }
     inputs.retain(|input| !text(input).contains("extends"));
-    sample(inputs)
+    sample(inputs, 3)
 }
 
-fn sample(inputs: Vec<Input>) -> Vec<Input> {
+fn sample(inputs: Vec<Input>, one_in: usize) -> Vec<Input> {
     inputs
         .into_iter()
         .enumerate()
-        .filter(|(number, _)| is_sampled(*number, 3, 0))
+        .filter(|(number, _)| is_sampled(*number, one_in, 0))
         .map(|(_, input)| input)
         .collect()
 }
@@ -123,6 +123,7 @@ fn is_setting(word: &str) -> bool {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_specs() {
     let exceptions = [Exception {
         input: "rules/unused-lint-level",
@@ -170,6 +171,7 @@ fn conf_violations(input: &Input) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_configuration_files() {
     let mut inputs = existing_files();
     inputs
@@ -178,7 +180,7 @@ fn the_laws_hold_for_configuration_files() {
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
-    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"])), &[], conf_violations);
+    assert_law(&sample(corpus_files(corpus, &["redis", "sentinel"]), 5), &[], conf_violations);
 }
 
 corpus_tests!(the_laws_hold_for_the_corpus);
