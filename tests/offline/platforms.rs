@@ -52,6 +52,25 @@ fn the_rendered_files_have_no_finding() {
 }
 
 #[test]
+fn a_container_gets_only_its_own_secrets_where_its_platform_allows_it() {
+    let spec = "format = 1\nname = 'a'\n[redis.main]\nversion = '7.4'\ntopology = 'standalone'\ncount = 2\n\
+        config.maxmemory = '100mb'\n\
+        nodes.main-0.config.requirepass.env = 'REDIS_PASSWORD'\nnodes.main-1.config.requirepass.env = 'OTHER'\n";
+    let dir = cachewright_test_servers::files::temp_dir_with(&[("base.toml", spec)]);
+    for platform in ["compose", "kubernetes"] {
+        add_layer(dir.path(), "base", &format!("platform = '{platform}'"));
+        assert_eq!(run_in(dir.path(), &["render", "edited.toml", "-o", platform]).code, Some(0));
+        std::fs::remove_file(dir.path().join(platform).join("manifest.json")).unwrap();
+        let run = run_in(dir.path(), &["check", platform]);
+        assert!(run.out.ends_with(" servers: no findings\n"), "{run:?}");
+    }
+    let variables = std::fs::read_to_string(dir.path().join("compose/main/main-1/container.vars")).unwrap();
+    assert!(variables.contains("login_secret='OTHER'"), "the probe must log in: {variables}");
+    let compose = std::fs::read_to_string(dir.path().join("compose/compose.yaml")).unwrap();
+    assert_eq!(["${REDIS_PASSWORD:?}", "${OTHER:?}"].map(|name| compose.matches(name).count()), [1, 1]);
+}
+
+#[test]
 fn what_a_platform_cannot_do_is_an_error() {
     let (dir, mut all) = (examples(), String::new());
     for (base, layer) in [
@@ -96,6 +115,7 @@ fn diff_says_what_an_edit_costs_and_apply_names_the_command() {
             "redis.unset = ['catalog']\n[redis.sessions]\nmanaged = { node-type = 'cache.r6gd.xlarge', snapshot-days = 1 }\nconfig.maxmemory-policy = 'noeviction'",
         ),
         ("redis-cloud", "[redis.sessions]\nmanaged.essentials = true"),
+        ("redis-cloud", "[redis.sessions]\nconfig = { appendonly = false, save = [] }"),
         ("redis-cloud", "[redis.catalog]\nconfig.maxmemory = '256mb'\nusers.app.rules = '~product:* +@read'"),
         (
             "kubernetes",

@@ -166,6 +166,12 @@ impl Deployment {
         self.spec.managed.as_ref().and_then(|managed| managed.essentials).is_some_and(|flag| flag.value)
     }
 
+    /// `maxmemory` of all shards, in bytes.
+    pub fn total_memory(&self) -> Option<u64> {
+        let bytes = self.config_for(self.nodes.first()?).bytes("maxmemory")?;
+        Some(bytes.saturating_mul(self.primary_count() as u64))
+    }
+
     /// `maxmemory` of all shards, rounded up to the API's tenths of a gigabyte. `None` if the plan determines it.
     pub fn dataset_gigabytes(&self) -> Option<f64> {
         if self.is_essentials() {

@@ -65,7 +65,8 @@ pub trait Backend {
 /// What a managed service does to change a property of a cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cost {
-    /// The cache keeps its data. `how` is a few words such as "in place", and `note` what to know before.
+    /// The cache keeps its data. `how` is a few words such as "in place", and `note` the steps, if there are several.
+    /// The risks of a change are the same everywhere, so they are not part of its cost.
     InPlace { how: &'static str, note: Option<&'static str> },
     /// It replaces the cache with an empty one.
     NewCache,

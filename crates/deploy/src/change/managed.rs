@@ -98,18 +98,18 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         if is_unknown(property.name()) {
             changes.push(Change::unreadable(subject, NOT_REPORTED));
         } else if live.as_ref() != Some(&wanted) {
+            let change =
+                changed(subject, live.map(|value| value.to_string()), Some(wanted.to_string()), span);
             let cost = backend(new.deployment.platform()).cost(*property, old.deployment, new.deployment);
-            let (action, note) = match cost {
-                Cost::InPlace { how, note } => (manual(how), note),
-                Cost::NewCache => {
-                    replaced_by.push(property.name());
-                    (manual("only in a new cache"), None)
-                }
+            let Cost::InPlace { how, note } = cost else {
+                replaced_by.push(property.name());
+                changes.push(change.action(manual("only in a new cache")));
+                continue;
             };
-            changes.push(Change {
-                note: note.map(str::to_owned),
-                ..changed(subject, live.map(|value| value.to_string()), Some(wanted.to_string()), span)
-                    .action(action)
+            let change = Change { note: note.map(str::to_owned), ..change.action(manual(how)) };
+            changes.push(match property::risk(*property, old.deployment, new.deployment) {
+                Some((kind, warning)) => change.risky(kind, warning),
+                None => change,
             });
         }
     }

@@ -70,8 +70,20 @@ pub(super) fn sentinel_password<'m>(model: &'m Model, node: &AnyNode<'_>) -> Opt
     model.sentinels_of(node.deployment)?.shared_settings.get("requirepass")?.secret()
 }
 
+/// The user and the password with which the scripts log in to a server.
+pub(super) fn login<'m>(
+    deployment: &'m Deployment,
+    node: &'m Node,
+) -> (Option<&'m str>, Option<&'m SecretRef>) {
+    // Without users, each node may have a password of its own.
+    if deployment.replication.is_none() && deployment.users.is_empty() {
+        return (None, deployment.setting(node, "requirepass").and_then(Setting::secret));
+    }
+    deployment.container_login().unwrap_or_default()
+}
+
 fn server(model: &Model, deployment: &Deployment, node: &Node, config: &EffectiveConfig<'_>) -> Variables {
-    let (user, password) = deployment.container_login().unwrap_or_default();
+    let (user, password) = login(deployment, node);
     let mut variables =
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];
     let address = |node: &Node| &model.host(node.host).address.value;

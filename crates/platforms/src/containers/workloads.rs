@@ -27,9 +27,8 @@ pub(crate) struct Workload {
     image: String,
     user: u32,
     ports: Vec<Port>,
-    /// The environment variables with its secrets.
-    pub variables: BTreeSet<String>,
-    pub host_files: Vec<HostFile>,
+    /// Those of all its pods, for a platform on which they have one template.
+    pub secrets: Secrets,
     /// `None` for memcached.
     volume_mib: Option<u64>,
     storage_class: Option<String>,
@@ -46,6 +45,14 @@ struct Port {
     number: u16,
 }
 
+/// What containers get from outside the rendered files.
+#[derive(Serialize)]
+pub(crate) struct Secrets {
+    /// The names of environment variables.
+    pub variables: BTreeSet<String>,
+    pub host_files: Vec<HostFile>,
+}
+
 /// A file that the spec names but does not render, such as a certificate.
 #[derive(Serialize)]
 pub(crate) struct HostFile {
@@ -60,6 +67,7 @@ struct Pod {
     port: u16,
     published_port: Option<u16>,
     memory_mib: Option<u64>,
+    secrets: Secrets,
     /// Only for memcached.
     arguments: Option<Vec<String>>,
     /// The names of its rendered files.
@@ -80,22 +88,25 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
     let memory = container_memory(model);
     let workload = |nodes: &[AnyNode<'_>]| {
         let files = |node: &AnyNode<'_>| by_node.get(node.id()).map_or(&[][..], Vec::as_slice);
-        let mut secrets: Vec<&SecretRef> =
-            nodes.iter().flat_map(files).flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect();
-        secrets.extend(variables::sentinel_password(model, &nodes[0]));
-        Workload::new(
-            model,
-            nodes,
-            &secrets,
-            nodes.iter().map(|node| Pod::new(node, files(node), &memory)).collect(),
-        )
+        let pod = |node: &AnyNode<'_>| {
+            let secrets = Secrets::new(model, &[*node], files(node).iter().copied());
+            Pod::new(node, files(node), secrets, &memory)
+        };
+        let secrets = Secrets::new(model, nodes, nodes.iter().flat_map(files).copied());
+        Workload::new(model, nodes, secrets, nodes.iter().map(pod).collect())
     };
     nodes.chunk_by(|a, b| a.workload() == b.workload()).map(workload).collect()
 }
 
-impl Workload {
-    fn new(model: &Model, nodes: &[AnyNode<'_>], secrets: &[&SecretRef], pods: Vec<Pod>) -> Self {
-        let first = &nodes[0];
+impl Secrets {
+    /// What these nodes of one deployment need. `files` are their rendered files.
+    fn new<'f>(model: &Model, nodes: &[AnyNode<'_>], files: impl Iterator<Item = &'f Artifact>) -> Self {
+        let mut secrets: Vec<&SecretRef> =
+            files.flat_map(|file| &file.secrets).map(|slot| &slot.reference).collect();
+        for node in nodes.iter().filter(|node| node.deployment.is_server()) {
+            secrets.extend(variables::sentinel_password(model, node));
+            secrets.extend(variables::login(node.deployment, node.node).1);
+        }
         let mut paths: BTreeSet<String> =
             nodes.iter().flat_map(|node| NodeLayout::new(model, node).required_files).collect();
         let mut variables = BTreeSet::new();
@@ -109,6 +120,14 @@ impl Workload {
             path.trim_start_matches('/')
                 .replace(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c), "-")
         };
+        let host_files = paths.into_iter().map(|path| HostFile { key: key(&path), path }).collect();
+        Secrets { variables, host_files }
+    }
+}
+
+impl Workload {
+    fn new(model: &Model, nodes: &[AnyNode<'_>], secrets: Secrets, pods: Vec<Pod>) -> Self {
+        let first = &nodes[0];
         let deployments: Vec<_> = match first.kind() {
             NodeKind::Server => vec![first.deployment],
             NodeKind::Sentinel => {
@@ -134,8 +153,7 @@ impl Workload {
             image: image(first),
             user: if first.config().is_some() { SERVER_USER } else { MEMCACHED_USER },
             ports: ports(first),
-            variables,
-            host_files: paths.into_iter().map(|path| HostFile { key: key(&path), path }).collect(),
+            secrets,
             volume_mib: volume_size(first).map(|bytes| bytes.div_ceil(1 << 20).max(1)),
             storage_class: first
                 .container()
@@ -158,7 +176,12 @@ fn ports(node: &AnyNode<'_>) -> Vec<Port> {
 }
 
 impl Pod {
-    fn new(node: &AnyNode<'_>, files: &[&Artifact], memory: &BTreeMap<HostId, u64>) -> Self {
+    fn new(
+        node: &AnyNode<'_>,
+        files: &[&Artifact],
+        secrets: Secrets,
+        memory: &BTreeMap<HostId, u64>,
+    ) -> Self {
         let contents =
             files.iter().map(|file| &*file.bytes).chain([SCRIPT, start_script::SCRIPT].map(str::as_bytes));
         let mut names: Vec<String> =
@@ -173,6 +196,7 @@ impl Pod {
             memory_mib: declared.map(|size| size.0.div_ceil(1 << 20)).or(needed),
             // memcached.argv has reported any error.
             arguments: node.config().is_none().then(|| memcached::arguments(node.node).unwrap_or_default()),
+            secrets,
             files: names,
             checksum: sha256_hex(&contents.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned(),
         }

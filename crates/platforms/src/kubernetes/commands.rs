@@ -12,10 +12,11 @@ use crate::containers::{project_name, workloads};
 pub(super) fn kubectl(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]) -> Vec<String> {
     let workloads = workloads(model, nodes, files);
     let namespace = model.namespace.as_ref().map_or("", |name| &name.value);
-    let variables: BTreeSet<&String> = workloads.iter().flat_map(|workload| &workload.variables).collect();
+    let variables: BTreeSet<&String> =
+        workloads.iter().flat_map(|workload| &workload.secrets.variables).collect();
     let paths = workloads
         .iter()
-        .flat_map(|workload| &workload.host_files)
+        .flat_map(|workload| &workload.secrets.host_files)
         .map(|file| word(&format!("--from-file={}={}", file.key, file.path)));
     // Process substitution keeps the passwords out of the arguments. A failure in it would not stop kubectl.
     let required: Vec<String> = variables.iter().map(|name| format!("\"${{{name}:?}}\"")).collect();

@@ -2,7 +2,7 @@
 
 mod limits;
 
-use cachewright_model::{Deployment, Managed, Persistence, Property, User};
+use cachewright_model::{Deployment, Managed, Property, User};
 use cachewright_render::RenderErrorKind;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::text::acl::{AclRule, write_rule};
@@ -29,25 +29,9 @@ pub(crate) fn cost(property: Property, old: &Deployment, new: &Deployment) -> Co
     let (Some(from), Some(to)) = (&old.managed, &new.managed) else { return Cost::NewCache };
     let is_downgrade = to.version.version < from.version.version
         || (from.version.engine, to.version.engine) == (Engine::Valkey, Engine::Redis);
-    let note = match property {
-        Property::Version if is_downgrade => return Cost::NewCache,
-        Property::Port | Property::EncryptionAtRest | Property::Plan => return Cost::NewCache,
-        Property::Version => Some("an upgrade cannot be undone"),
-        Property::NodeType | Property::Size | Property::Shards if total_memory(new) < total_memory(old) => {
-            Some("it has less memory then: keys are evicted, or the change fails if they do not fit")
-        }
-        Property::Tls => Some("all clients must change at the same time"),
-        Property::Topology | Property::Password => Some("clients must change too"),
-        Property::Persistence if to.persistence == Some(Persistence::None) => Some("it saves nothing then"),
-        Property::Snapshots if to.snapshot_days < from.snapshot_days => Some("older snapshots are deleted"),
-        Property::Replicas if to.replicas == 0 => Some("no other node has the data then"),
-        _ => None,
-    };
-    Cost::InPlace { how: "in place", note }
-}
-
-/// `maxmemory` of all shards, in bytes.
-pub(crate) fn total_memory(deployment: &Deployment) -> Option<u64> {
-    let bytes = deployment.config_for(deployment.nodes.first()?).bytes("maxmemory")?;
-    Some(bytes.saturating_mul(deployment.managed.as_ref()?.shards as u64))
+    match property {
+        Property::Version if is_downgrade => Cost::NewCache,
+        Property::Port | Property::EncryptionAtRest | Property::Plan => Cost::NewCache,
+        _ => Cost::InPlace { how: "in place", note: None },
+    }
 }

@@ -4,7 +4,7 @@ use cachewright_diagnostic::Diagnostic;
 use cachewright_model::{Deployment, Model};
 
 use crate::check::unsupported;
-use crate::managed::{UserLimits, total_memory};
+use crate::managed::UserLimits;
 
 pub(super) const USERS: UserLimits = UserLimits {
     max_passwords: 1,
@@ -19,7 +19,7 @@ pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     let config = deployment.config_for(&deployment.nodes[0]);
     // In Essentials, the plan has the size.
-    let dataset = total_memory(deployment);
+    let dataset = deployment.total_memory();
     if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {
         let span = config.span("maxmemory").unwrap_or(deployment.name.span);
         found.push(unsupported(

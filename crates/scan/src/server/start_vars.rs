@@ -62,11 +62,6 @@ impl StartVars {
         })
     }
 
-    /// The variables and paths that the secrets come from.
-    pub(crate) fn secret_sources(&self) -> impl Iterator<Item = &str> {
-        self.secrets().map(|row| row.source)
-    }
-
     /// The configuration file as the server gets it. What is added is located at `span`.
     pub(crate) fn complete_conf(&self, conf: &MappedText, span: Span) -> MappedText {
         let mut conf = conf.clone();

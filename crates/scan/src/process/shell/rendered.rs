@@ -28,20 +28,14 @@ impl Interpreter<'_, '_> {
     fn run_node(&mut self, dir: &MappedText) -> Option<Status> {
         let mut read =
             |name: &str| Some(self.read_file(&dir.with_text(format!("{}/{name}", dir.as_str())))?.text);
-        let variables = StartVars(format!(
-            "{}
-{}",
-            read("start.vars")?.as_str(),
-            read("container.vars")?.as_str()
-        ));
+        let variables =
+            StartVars(format!("{}\n{}", read("start.vars")?.as_str(), read("container.vars")?.as_str()));
         let variable = |name: &str| variables.get(name);
         let conf = variables.complete_conf(&read(variable("file"))?, dir.span());
         let users = if variable("users").is_empty() { MappedText::default() } else { read("users.acl")? };
         let acl = variables.complete_users(&users, dir.span());
-        // This marks the variables as used.
-        for source in variables.secret_sources() {
-            self.value(source);
-        }
+        // The pods of a StatefulSet share their variables, so one that this node does not use is for another.
+        self.notes.used_variables.extend(self.initial_env.variables.keys().cloned());
         let working = format!("{}/{}", variable("data"), variable("file"));
         self.store(Path::new(&working), FileEntry::File(conf));
         if !acl.is_empty() {
