@@ -95,6 +95,7 @@ fn only_rendering_finds_the_mistakes_of_the_unrenderable_specs() {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn a_fleet_diffs_against_itself_on_the_next_platform() {
     for fleet in generated::sample() {
         let render = |text: String| {

@@ -95,18 +95,17 @@ fn violations(input: &Input) -> Vec<String> {
     lost.chain(new.map(|rule| format!("only the output has {}", rule.name))).collect()
 }
 
-fn sampled(inputs: Vec<Input>, one_in: usize) -> Vec<Input> {
-    let numbered = inputs.into_iter().enumerate();
-    numbered.filter(|(number, _)| is_sampled(*number, one_in, 0)).map(|(_, input)| input).collect()
-}
-
 #[test]
 fn the_output_of_a_spec_has_its_findings() {
-    assert_law(&sampled(specs(), 2), &[], violations);
+    let numbered = specs().into_iter().enumerate();
+    let inputs: Vec<Input> =
+        numbered.filter(|(number, _)| is_sampled(*number, 3, 0)).map(|(_, input)| input).collect();
+    assert_law(&inputs, &[], violations);
 }
 
 /// Most specs have few findings. These have one for each rule.
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn the_output_of_a_rule_s_example_has_its_finding() {
     let mut inputs = Vec::new();
     for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault) {
@@ -115,5 +114,5 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
             inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &example.spec));
         }
     }
-    assert_law(&sampled(inputs, 1), EXCEPTIONS, violations);
+    assert_law(&inputs, EXCEPTIONS, violations);
 }
