@@ -1,6 +1,7 @@
 //! What to do about a node that could not be checked.
 
 use cachewright_model::spec::SecretRef;
+use cachewright_model::users::DEFAULT_USER;
 
 use crate::{ConnectionDetails, Error, LoginSource, PasswordSource, TlsConfigError};
 
@@ -56,7 +57,7 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
         REDISCLI_AUTH and the user in `--user`"
             .to_owned();
     };
-    let is_default = user.as_deref().is_none_or(|user| user == "default");
+    let is_default = user.as_deref().is_none_or(|user| user == DEFAULT_USER);
     let user = match user {
         Some(user) => format!("user `{user}`"),
         None => "the default user".to_owned(),

@@ -85,6 +85,15 @@ impl Property {
         self.into()
     }
 
+    /// The server's own settings that a service with this property does not take as parameters.
+    pub fn settings(self) -> &'static [&'static str] {
+        match self {
+            Property::NodeType | Property::Size => &["maxmemory"],
+            Property::Persistence => &["appendfsync", "appendonly", "save"],
+            _ => &[],
+        }
+    }
+
     /// Completes "its … is not known".
     pub fn noun(self) -> &'static str {
         match self {
@@ -126,8 +135,10 @@ impl Persistence {
     ];
 }
 
-/// The settings that become [`Property::Persistence`] and [`Property::Size`], on a service that has those.
-pub(crate) const PROPERTY_SETTINGS: [&str; 4] = ["appendfsync", "appendonly", "maxmemory", "save"];
+/// Whether a setting becomes [`Property::Persistence`] or [`Property::Size`], on a service that has those.
+pub(crate) fn is_database_property(name: &str) -> bool {
+    [Property::Persistence, Property::Size].iter().any(|property| property.settings().contains(&name))
+}
 
 impl Managed {
     pub fn parameter(&self, name: &str) -> Option<&ParameterValue> {
@@ -140,7 +151,7 @@ impl Managed {
         let is_same =
             |value: &ParameterValue| value.directive.is_some_and(|own| own.index == directive.index);
         self.parameters.iter().any(is_same)
-            || self.persistence.is_some() && PROPERTY_SETTINGS.contains(&directive.name)
+            || self.persistence.is_some() && is_database_property(directive.name)
     }
 }
 

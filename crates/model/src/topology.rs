@@ -18,6 +18,7 @@ use super::users::{Permissions, evaluate_rules};
 use crate::spec::{
     DeploymentSpec, HostSpec, Lint, McpSpec, NameMap, PinRole, Platform, Purpose, SecretRef, UserPassword,
 };
+use crate::users::DEFAULT_USER;
 
 /// A resolved spec. Lists are sorted by name.
 #[derive(Debug, Clone)]
@@ -376,7 +377,7 @@ impl Deployment {
         };
         let admin = if self.is_standalone() { None } else { self.admin() };
         // `false` sorts first: prefer a derived user, then `default`.
-        let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != "default");
+        let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != DEFAULT_USER);
         let user = admin.or_else(|| self.users.iter().filter(fits).min_by_key(preference))?;
         Some((Some(&user.name.value), user.plain_password()))
     }

@@ -1,5 +1,6 @@
 //! Renders users.acl. The format has neither comments nor quoting, so there is no template.
 
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, User};
 use cachewright_servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
@@ -18,7 +19,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let location = FileLocation { dir, node: None, file: "users.acl" };
     let mut users: Vec<&User> = users.iter().collect();
     // `default`, the user of unauthenticated connections, comes first.
-    users.sort_by_key(|user| (user.name.value != "default", user.name.value.as_str()));
+    users.sort_by_key(|user| (user.name.value != DEFAULT_USER, user.name.value.as_str()));
     let (mut bytes, mut secrets) = (Vec::new(), Vec::new());
     for user in users {
         match line(user, renderer.secret_resolver) {

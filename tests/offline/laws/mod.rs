@@ -11,6 +11,7 @@ mod same_edit;
 mod secrets;
 mod summaries;
 mod up;
+mod user_edits;
 
 use self::inputs::Input;
 

@@ -27,52 +27,41 @@ use cachewright_test_servers::sampling::is_exhaustive;
 use super::assert_law;
 use super::inputs::{Input, corpus_files, existing_files};
 
-/// An edit of the deployment of a generated fleet.
+/// The name of a setting of a generated fleet, and its old and new value in TOML. An empty value leaves it out. The edits
+/// of users are in `user_edits`.
 #[derive(Clone, Copy)]
-enum Edit {
-    /// The name of a setting, and its old and new value in TOML. An empty value leaves it out.
-    Setting(&'static str, &'static str, &'static str),
-    /// The old and new rules of the user `app`.
-    Rules(&'static str, &'static str),
-}
+struct Edit(&'static str, &'static str, &'static str);
 
-const EDITS: [Edit; 16] = [
-    Edit::Setting("maxmemory-policy", r#""allkeys-lru""#, r#""volatile-lru""#),
-    Edit::Setting("maxmemory-policy", r#""allkeys-lru""#, r#""allkeys-lfu""#),
-    Edit::Setting("notify-keyspace-events", r#""KEA""#, r#""Ex""#),
-    Edit::Setting("timeout", "600", "300"),
-    Edit::Setting("slowlog-max-len", "128", "256"),
-    Edit::Setting("client-output-buffer-limit", r#""pubsub 64mb 16mb 60""#, r#""pubsub 32mb 16mb 60""#),
-    Edit::Setting("appendfsync", r#""always""#, r#""no""#),
-    Edit::Setting("databases", "16", "8"),
-    Edit::Setting("maxclients", "2000", "500"),
-    Edit::Setting("io-threads", "", "2"),
-    Edit::Setting("loadmodule", r#"["/opt/graph.so"]"#, ""),
-    Edit::Setting("loadmodule", "", r#"["/opt/graph.so"]"#),
-    Edit::Rules("~a:* +@read -get", "~a:* -get +@read"),
-    Edit::Rules("~a:* +get +set", "~a:* +get"),
-    Edit::Rules("~* +get", "~a:* +get"),
-    Edit::Rules("~a:* +get +set", "+set +get ~a:*"),
+const EDITS: [Edit; 13] = [
+    Edit("maxmemory", r#""1gb""#, r#""512mb""#),
+    Edit("maxmemory-policy", r#""allkeys-lru""#, r#""volatile-lru""#),
+    Edit("maxmemory-policy", r#""allkeys-lru""#, r#""allkeys-lfu""#),
+    Edit("notify-keyspace-events", r#""KEA""#, r#""Ex""#),
+    Edit("timeout", "600", "300"),
+    Edit("slowlog-max-len", "128", "256"),
+    Edit("client-output-buffer-limit", r#""pubsub 64mb 16mb 60""#, r#""pubsub 32mb 16mb 60""#),
+    Edit("appendfsync", r#""always""#, r#""no""#),
+    Edit("databases", "16", "8"),
+    Edit("maxclients", "2000", "500"),
+    Edit("io-threads", "", "2"),
+    Edit("loadmodule", r#"["/opt/graph.so"]"#, ""),
+    Edit("loadmodule", "", r#"["/opt/graph.so"]"#),
 ];
 
 impl Edit {
     /// The spec before and after the edit. `None` if the platform cannot have the fleet.
     fn specs(self, fleet: &Fleet, platform: &str) -> Option<[String; 2]> {
-        let mut fleet = fleet.clone();
-        let [old, new] = match self {
-            Edit::Rules(old, new) => {
-                [old, new].map(|rules| Fleet { app_rules: Some(rules), ..fleet.clone() }.spec(platform))
-            }
-            Edit::Setting(name, old, new) => {
-                fleet.settings.retain(|line| !line.starts_with(name));
-                let header = ".cache.config]\n";
-                [old, new].map(|value| {
-                    let line = if value.is_empty() { String::new() } else { format!("{name} = {value}\n") };
-                    Some(fleet.spec(platform)?.replace(header, &format!("{header}{line}")))
-                })
-            }
-        };
-        Some([old?, new?])
+        let (Edit(name, old, new), mut fleet) = (self, fleet.clone());
+        fleet.settings.retain(|line| !line.starts_with(name));
+        let mut spec = fleet.spec(platform)?;
+        if name == "maxmemory" {
+            spec = spec.replace("maxmemory = \"256mb\"\n", "");
+        }
+        let header = ".cache.config]\n";
+        Some([old, new].map(|value| {
+            let line = if value.is_empty() { String::new() } else { format!("{name} = {value}\n") };
+            spec.replace(header, &format!("{header}{line}"))
+        }))
     }
 }
 
@@ -167,9 +156,9 @@ fn an_edit_has_the_same_changes_and_risks_everywhere() {
     assert_eq!(compared.len(), PLATFORMS.len(), "only compared with {compared:?}");
 }
 
-/// Redis Cloud has no setting `appendfsync`. It is a part of the property `persistence`, which is compared instead.
+/// On ElastiCache the node type decides `maxmemory`. The value in the spec is only the least that it must have.
 fn is_exception(edit: Edit, platform: &str) -> bool {
-    matches!((edit, platform), (Edit::Setting("appendfsync", ..), "redis-cloud"))
+    (edit.0, platform) == ("maxmemory", "elasticache")
 }
 
 /// Lines that give any server another configuration, of each kind that `CONFIG GET` shows in another way or not at all.

@@ -6,6 +6,7 @@ use ::redis::{Value, from_redis_value};
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::Slots;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::Engine;
 
 use super::execute::{StepError, node_id, words};
@@ -100,7 +101,7 @@ impl Fleet<'_> {
             login: login.map_or_else(Vec::new, |login| {
                 vec![
                     b"AUTH2".to_vec(),
-                    login.user.as_deref().unwrap_or("default").into(),
+                    login.user.as_deref().unwrap_or(DEFAULT_USER).into(),
                     login.password.0.clone(),
                 ]
             }),

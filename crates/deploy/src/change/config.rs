@@ -37,8 +37,15 @@ pub(crate) fn from_differences(
     }
     changes.extend(differences.modules.iter().map(module_change));
     // If `requirepass` differs, the password of the default user does too. Report it only once.
-    let requirepass_differs =
-        changes.iter().any(|change| change.class.is_drift() && change.is_setting("requirepass"));
+    let requirepass =
+        changes.iter_mut().find(|change| change.class.is_drift() && change.is_setting("requirepass"));
+    let requirepass_differs = requirepass.is_some();
+    // With an ACL file, the setting has no risk of its own, but what replaces it may.
+    if let Some(change) = requirepass
+        && change.hazard.is_none()
+    {
+        change.hazard = users::default_login_hazard(&differences.users);
+    }
     changes.extend(users::changes(differences.users, &old.users, &new.users, requirepass_differs));
     changes
 }

@@ -1,7 +1,7 @@
 //! The one list of settings that must not be changed without a check: depending on the data and the clients, this could
 //! lose data, drop connections or allow unauthorized access.
 
-use cachewright_model::{ConfigValue, NodeKind, Service, SettingKey};
+use cachewright_model::{ConfigValue, Deployment, NodeKind, Property, Service, SettingKey};
 use cachewright_servers::value::Value;
 
 use super::types::{Hazard, Risk};
@@ -34,6 +34,27 @@ pub(crate) fn setting_hazard(
     let risky =
         list.iter().find(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new))?;
     Some(Hazard::new(risky.kind, risky.warning))
+}
+
+/// Why a property of a managed cache must not be changed without a check, apart from the settings that it stands for.
+pub(super) fn property_hazard(property: Property, old: &Deployment, new: &Deployment) -> Option<Hazard> {
+    let (from, to) = (old.managed.as_ref()?, new.managed.as_ref()?);
+    let (kind, warning) = match property {
+        Property::Version => (Risk::Irreversible, "an upgrade cannot be undone"),
+        Property::Size | Property::Shards if new.total_memory() < old.total_memory() => (
+            Risk::Eviction,
+            "it has less memory then: keys are evicted, or the change fails if they do not fit",
+        ),
+        Property::Tls | Property::Topology => {
+            (Risk::Lockout, "clients must change too, or can no longer connect")
+        }
+        Property::Snapshots if to.snapshot_days < from.snapshot_days => {
+            (Risk::DataLoss, "older snapshots are deleted")
+        }
+        Property::Replicas if to.replicas == 0 => (Risk::Removal, "no other node has the data then"),
+        _ => return None,
+    };
+    Some(Hazard::new(kind, warning))
 }
 
 /// The settings that decide which data a server loads at startup.

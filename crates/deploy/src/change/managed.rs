@@ -7,18 +7,20 @@ use cachewright_diagnostic::Span;
 use cachewright_live::ServerState;
 use cachewright_model::users::{Account, Users, UsersOrigin};
 use cachewright_model::{
-    AnyNode, Deployment, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig, SettingKey,
-    ValueOrigin,
+    AnyNode, ConfigValue, Deployment, Managed, Model, NoSecrets, OUTPUT_LIMITS, Property, ServerConfig,
+    SettingKey, ValueOrigin,
 };
 use cachewright_platforms::{Cost, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
 use strum::VariantArray;
 
+use super::hazards::property_hazard;
 use super::property::{self, PropertyValue};
 use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 use super::{config, serving};
 
+const REQUIREPASS: &str = "requirepass";
 const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
 
 /// A deployment on a managed service.
@@ -88,33 +90,43 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
     let Some((old, new)) = Cache::new(old).zip(Cache::new(new)) else { return Vec::new() };
     let is_unknown = |name: &str| matches!(old_side, OldSide::Reported(is_unknown) if is_unknown(name));
     let (mut changes, mut replaced_by) = (Vec::new(), Vec::new());
-    for property in Property::VARIANTS {
-        let (subject, Some((wanted, span))) =
-            (Subject::Runtime(property.name()), property::value(new.deployment, *property))
-        else {
-            continue;
-        };
-        let live = property::value(old.deployment, *property).map(|(value, _)| value);
+    let (platform, is_reported) = (new.deployment.platform(), matches!(old_side, OldSide::Reported(_)));
+    let mut of_config = config_changes(old, new, old_side);
+    for &property in Property::VARIANTS.iter().filter(|property| platform.has(**property)) {
+        let is_part = |change: &Change| property.settings().iter().any(|name| change.is_setting(name));
+        let of_settings =
+            of_config.iter().filter(|change| is_part(change)).find_map(|change| change.hazard.clone());
+        // A service reports the property, so its settings are only our reading of it.
+        if is_reported {
+            of_config.retain(|change| !is_part(change));
+        }
+        let Some((wanted, span)) = property::value(new.deployment, property) else { continue };
+        let subject =
+            if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) };
+        let live = property::value(old.deployment, property).map(|(value, _)| value);
         if is_unknown(property.name()) {
             changes.push(Change::unreadable(subject, NOT_REPORTED));
         } else if live.as_ref() != Some(&wanted) {
             let change =
                 changed(subject, live.map(|value| value.to_string()), Some(wanted.to_string()), span);
-            let cost = backend(new.deployment.platform()).cost(*property, old.deployment, new.deployment);
-            let Cost::InPlace { how, note } = cost else {
+            let Cost::InPlace { how, note } =
+                backend(platform).cost(property, old.deployment, new.deployment)
+            else {
                 replaced_by.push(property.name());
                 changes.push(change.action(manual("only in a new cache")));
                 continue;
             };
-            let change = Change { note: note.map(str::to_owned), ..change.action(manual(how)) };
-            changes.push(match property::risk(*property, old.deployment, new.deployment) {
-                Some((kind, warning)) => change.risky(kind, warning),
-                None => change,
-            });
+            let hazard = match of_settings {
+                // The change of the setting has it already.
+                Some(_) if !is_reported => None,
+                Some(hazard) => Some(hazard),
+                None => property_hazard(property, old.deployment, new.deployment),
+            };
+            changes.push(Change { hazard, note: note.map(str::to_owned), ..change.action(manual(how)) });
         }
     }
     let mut replacing_parameter = None;
-    for change in config_changes(old, new, old_side) {
+    for change in of_config {
         let name = change.subject.name().unwrap_or_default();
         let parameter = new.parameters(name).chain(old.parameters(name)).next();
         let how = match (&change.subject, parameter.map(|parameter| parameter.change)) {
@@ -144,7 +156,26 @@ fn config_changes(old: Cache<'_>, new: Cache<'_>, old_side: OldSide<'_>) -> Vec<
     let (Some(mut live), Some(mut wanted)) = (old.config(), new.config()) else {
         return vec![Change::unreadable(Subject::Setting("*".to_owned()), "it has no nodes")];
     };
-    let OldSide::Reported(is_unknown) = old_side else { return config::changes(&live, &wanted) };
+    let requirepass = SettingKey::setting(&wanted.target, REQUIREPASS);
+    let platform = new.deployment.platform();
+    // A service never reports the password. One that leaves the spec does not open the cache if users or the service
+    // provide another. The change of the default user then says what happens.
+    let is_replaced = wanted.get(&requirepass).value == ConfigValue::Unset
+        && (!new.deployment.users.is_empty() || platform.capabilities().always_has_password);
+    if is_replaced || matches!(old_side, OldSide::Reported(_)) {
+        live.remove(&requirepass);
+        wanted.remove(&requirepass);
+    }
+    let OldSide::Reported(is_unknown) = old_side else {
+        let mut changes = config::changes(&live, &wanted);
+        let is_rotation = |change: &&mut Change| {
+            change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret()
+        };
+        if let Some(rotation) = changes.iter_mut().find(is_rotation) {
+            rotation.note.clone_from(&platform.advice().new_password);
+        }
+        return changes;
+    };
     let hides_users = is_unknown(Property::Users.name());
     if old.deployment.users.is_empty() && (hides_users || is_unknown(Property::Password.name())) {
         live.users = if hides_users { Users::unknown(NOT_REPORTED) } else { Users::default() };
@@ -158,7 +189,7 @@ fn config_changes(old: Cache<'_>, new: Cache<'_>, old_side: OldSide<'_>) -> Vec<
     wanted.users.reduce_to_shown(Account::can_log_in);
 
     // Some APIs never show what CONFIG SET has set.
-    let reports_parameters = new.deployment.platform().capabilities().reports_parameters;
+    let reports_parameters = platform.capabilities().reports_parameters;
     let is_compared =
         |key: &SettingKey| reports_parameters || live.entry(key).zip(wanted.entry(key)).is_some();
     let is_hidden = |key: &SettingKey| {
@@ -191,6 +222,12 @@ pub(super) fn compare_endpoint(
     let (identity, version) = (&server.identity, cache.managed.version);
     let mut live = server.config.clone();
     let mut wanted = ServerConfig::from_node(model, node, live.target, secrets);
+    // The service chooses the values for these, and reports them in its own way.
+    for name in [REQUIREPASS, "appendfsync", "maxmemory", "save"] {
+        if cache.managed.parameter(name).is_none() {
+            wanted.remove(&SettingKey::setting(&live.target, name));
+        }
+    }
     // No parameter sets it, but INFO shows it.
     if let Some(value) = node.config().and_then(|config| config.value("appendonly")) {
         let origin = ValueOrigin::Written(node.setting("appendonly").and_then(|setting| setting.value_span));

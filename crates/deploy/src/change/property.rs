@@ -8,8 +8,6 @@ use cachewright_model::{Deployment, Persistence, Property};
 use cachewright_servers::catalog::{Engine, VersionRange};
 use cachewright_servers::value::format_size_rounded;
 
-use super::types::Risk;
-
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum PropertyValue<'d> {
     Version(Engine, VersionRange),
@@ -103,36 +101,5 @@ pub(super) fn value(
         }
         // They are compared as part of the configuration.
         Property::Users => return None,
-    })
-}
-
-/// What may go wrong when a property changes in place. The kinds are those of the same edit on servers of one's own.
-pub(super) fn risk(property: Property, old: &Deployment, new: &Deployment) -> Option<(Risk, &'static str)> {
-    let (from, to) = (old.managed.as_ref()?, new.managed.as_ref()?);
-    Some(match property {
-        Property::Version => (Risk::Irreversible, "an upgrade cannot be undone"),
-        Property::NodeType | Property::Size | Property::Shards if new.total_memory() < old.total_memory() => {
-            (
-                Risk::Eviction,
-                "it has less memory then: keys are evicted, or the change fails if they do not fit",
-            )
-        }
-        Property::Password if new.passwords().next().is_none() && new.users.is_empty() => {
-            (Risk::Exposure, "anyone who can reach it can use it then")
-        }
-        Property::Tls | Property::Topology | Property::Password => (Risk::Lockout, "clients must change too"),
-        Property::Persistence => match (from.persistence?, to.persistence?) {
-            (_, Persistence::None) => (Risk::DataLoss, "it saves nothing then"),
-            (_, Persistence::AofEveryWrite) => return None,
-            (Persistence::AofEveryWrite | Persistence::AofEverySecond, _) => {
-                (Risk::DataLoss, "a crash loses more of the last writes")
-            }
-            _ => return None,
-        },
-        Property::Snapshots if to.snapshot_days < from.snapshot_days => {
-            (Risk::DataLoss, "older snapshots are deleted")
-        }
-        Property::Replicas if to.replicas == 0 => (Risk::Removal, "no other node has the data then"),
-        _ => return None,
     })
 }

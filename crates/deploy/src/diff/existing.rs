@@ -139,15 +139,16 @@ impl ImportedServer<'_> {
         Some((self.server.runtime.as_ref()?, self.sources()))
     }
 
-    /// The lines that declare users. Their spans are not resolved.
-    fn user_lines(&self) -> Vec<Span> {
-        let lines = self.server.lines().filter(|(_, line)| line.has_name("user"));
-        let mut spans: Vec<Span> =
-            lines.map(|(source, line)| Sources::span(source, line.span().range())).collect();
-        if let Some((id, file)) = &self.server.acl_file {
-            for (_, user) in file.users() {
-                spans.push(self.sources().line_span(Sources::span(*id, user.name.span.range())));
-            }
+    /// Where a user is named in its declarations. The spans are not resolved.
+    fn user_spans(&self, name: &str) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for (source, line) in self.server.lines().filter(|(_, line)| line.has_name("user")) {
+            let own = line.args.first().filter(|first| first.value == name.as_bytes());
+            spans.extend(own.map(|own| Sources::span(source, own.span.range())));
+        }
+        if let Some((source, file)) = &self.server.acl_file {
+            let own = file.users().filter(|(_, user)| user.name.value == name.as_bytes());
+            spans.extend(own.map(|(_, user)| Sources::span(*source, user.name.span.range())));
         }
         spans
     }
@@ -160,7 +161,7 @@ impl ImportedServer<'_> {
     fn is_flag(&self, subject: &Subject) -> bool {
         let spans = match subject {
             Subject::Setting(name) => Vec::from_iter(self.config.setting(name).origin.span()),
-            Subject::User(_) => self.user_lines(),
+            Subject::User(name) => self.user_spans(name),
             _ => Vec::new(),
         };
         spans.iter().any(|span| self.sources().get(span.source).syntax == Syntax::ServerFlags)
@@ -173,7 +174,7 @@ impl ImportedServer<'_> {
                 let part = RuntimePart::ALL.into_iter().find(|part| part.subject() == *subject);
                 part.zip(self.runtime()).and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
             }
-            Subject::User(_) => self.user_lines().pop(),
+            Subject::User(name) => self.user_spans(name).pop(),
             Subject::Setting(_) | Subject::Watch(_) | Subject::Module(_) => change.span,
             _ => None,
         };

@@ -22,7 +22,7 @@ use cachewright_servers::catalog::Target;
 
 pub use self::existing::ImportedSide;
 pub(crate) use self::existing::diff_existing;
-use crate::change::{Change, ChangeClass, Subject, config, order};
+use crate::change::{Action, Change, ChangeClass, Subject, config, order};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -177,7 +177,12 @@ impl<'a, 'm> ServerPair<'a, 'm> {
                 && !is_new_primary
                 && is_reported(new.kind, &new.target, &difference.key)
         });
-        config::from_differences(differences, old, new)
+        let mut changes = config::from_differences(differences, old, new);
+        // The planner finds out itself what a new version does to the users.
+        changes.retain(|change| {
+            !matches!(change.subject, Subject::User(_)) || matches!(change.action, Some(Action::Commands(_)))
+        });
+        changes
     }
 
     fn sort(&self, changes: &mut Vec<Change>) {

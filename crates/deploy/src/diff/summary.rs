@@ -84,7 +84,11 @@ impl DiffSummary {
             } else if has(|subject| {
                 matches!(
                     subject,
-                    Subject::Runtime(_) | Subject::Setting(_) | Subject::Module(_) | Subject::User(_)
+                    Subject::Version
+                        | Subject::Runtime(_)
+                        | Subject::Setting(_)
+                        | Subject::Module(_)
+                        | Subject::User(_)
                 )
             }) {
                 summary.changed_deployments += 1;

@@ -1,11 +1,13 @@
 //! Sorts the differences of one node into live updates and reasons for a restart.
 
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::catalog::{Release, minor};
 
 use super::step::{Blocker, Phase, Warning};
 use crate::change::{
     Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, apply_rank,
+    users,
 };
 
 const PERSISTENCE: [&str; 2] = ["appendonly", "save"];
@@ -74,6 +76,11 @@ impl Work {
             work.add(model, node, change, &known);
         }
         for reason in known.restart {
+            // A running server shows its users as the old version reads them, so `changes` lacks this.
+            if let RestartReason::Version { from, to } = reason {
+                work.restart_risks
+                    .extend(users::upgrade_changes(node, [from, to]).iter().filter_map(warning));
+            }
             work.add_restart(reason, known.loads_data);
         }
         if !work.restart.is_empty() {
@@ -94,14 +101,11 @@ impl Work {
             Some(Action::Restart) => Vec::new(),
             _ => return,
         };
-        let mut risk = change
-            .hazard
-            .as_ref()
-            .and_then(|hazard| Some(Warning::new(hazard.kind?, format!("{subject}: {}", hazard.warning))));
+        let mut risk = warning(change);
 
         let is_internal_user =
             matches!(subject, Subject::User(name) if internal_users(model, node).any(|user| user == name));
-        let is_default_user = subject.name() == Some("default") || setting == "requirepass";
+        let is_default_user = subject.name() == Some(DEFAULT_USER) || setting == "requirepass";
         let is_derived = node
             .deployment
             .users
@@ -224,14 +228,20 @@ impl Work {
     }
 }
 
+/// The risk of a change, if it needs `--accept`.
+fn warning(change: &Change) -> Option<Warning> {
+    let hazard = change.hazard.as_ref()?;
+    Some(Warning::new(hazard.kind?, format!("{}: {}", change.subject, hazard.warning)))
+}
+
 impl Update {
     /// Turns `CONFIG SET requirepass` into an update that keeps the old password.
     fn as_additional_password(&self) -> Option<Update> {
         let password = self.commands.first()?.password.as_ref()?;
         Some(Update {
-            subject: Subject::Password("default".to_owned()),
+            subject: Subject::Password(DEFAULT_USER.to_owned()),
             commands: vec![
-                ServerCommand::new(["ACL", "SETUSER", "default"]).password(">", &password.reference),
+                ServerCommand::new(["ACL", "SETUSER", DEFAULT_USER]).password(">", &password.reference),
             ],
             phase: Phase::Grant,
             risk: None,
@@ -269,5 +279,5 @@ fn internal_users<'m>(model: &'m Model, node: &AnyNode<'m>) -> impl Iterator<Ite
     let deployment = node.deployment;
     let logins =
         [deployment.replication.as_ref(), model.sentinels_of(deployment).and_then(|set| set.auth.as_ref())];
-    logins.into_iter().flatten().map(|login| login.user.as_ref().map_or("default", |user| user.as_str()))
+    logins.into_iter().flatten().map(|login| login.user.as_ref().map_or(DEFAULT_USER, |user| user.as_str()))
 }

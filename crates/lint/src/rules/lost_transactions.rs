@@ -1,6 +1,7 @@
 //! Detects a default user that may not replay the transactions in the AOF.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, User};
 use cachewright_servers::catalog::{Engine, Version};
 
@@ -28,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let aof =
         deployment.configs().find(|server| server.bool_equals("appendonly", true))?.span("appendonly")?;
-    let default = deployment.user("default").filter(|user| user.rules_valid)?;
+    let default = deployment.user(DEFAULT_USER).filter(|user| user.rules_valid)?;
     let replay = &deployment.permissions(default).root;
     let writes_more = |user: &&User| {
         let own = deployment.permissions(user);

@@ -12,7 +12,7 @@ use cachewright_servers::catalog::{Directive, Engine, VersionRange, directive};
 use cachewright_servers::value::{Defaults, Value, format_size_rounded, parse_config_get};
 
 use super::Lowering;
-use crate::managed::{Managed, PROPERTY_SETTINGS, ParameterFamily, ParameterValue, Persistence, Property};
+use crate::managed::{Managed, ParameterFamily, ParameterValue, Persistence, Property, is_database_property};
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
 use crate::{Deployment, Derivation, EffectiveConfig, OUTPUT_LIMITS, Origin, Setting, SettingValue};
@@ -319,7 +319,7 @@ impl Translation<'_> {
         match (setting.name.as_str(), &setting.value) {
             _ if matches!(setting.origin, Origin::Derived(..)) => true,
             ("maxmemory" | "requirepass", _) => true,
-            (name, _) if has_persistence && PROPERTY_SETTINGS.contains(&name) => true,
+            (name, _) if has_persistence && is_database_property(name) => true,
             (_, SettingValue::Value(Value::Save(points))) => points.is_empty(),
             (_, SettingValue::Value(Value::OutputLimits(limits))) => {
                 // Parsing gives the classes that a spec leaves out their defaults.

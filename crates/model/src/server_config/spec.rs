@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::{Feature, Target};
 use cachewright_servers::value::{BufferLimit, Value};
+use strum::VariantArray;
 
 use super::{ConfigEntry, ConfigValue, Rest, ServerConfig, SettingKey, ValueOrigin};
 use crate::spec::SecretRef;
 use crate::users::{AclDialect, Users};
 use crate::{
-    AnyNode, Deployment, Derivation, Managed, Model, Node, NodeKind, OUTPUT_LIMITS, Origin, SecretSource,
-    Setting, SettingValue,
+    AnyNode, Deployment, Derivation, Managed, Model, Node, NodeKind, OUTPUT_LIMITS, Origin, Property,
+    SecretSource, Setting, SettingValue,
 };
 
 /// The modules that `build.modules` can name.
@@ -42,10 +43,13 @@ impl ServerConfig {
         reader.config.with_users_and_modules(node, secrets)
     }
 
-    /// What a node on a managed service has: its parameters, with the service's defaults. `None` on other platforms.
+    /// What a node on a managed service has: its parameters, with the service's defaults, and the settings that the service takes in another form.
+    /// `None` on other platforms.
     pub fn from_managed(node: &AnyNode<'_>, target: Target, secrets: &dyn SecretSource) -> Option<Self> {
         let mut config = ServerConfig::new(node.kind(), target);
-        config.add_parameters(node.deployment.managed.as_ref()?);
+        config.add_parameters(node, node.deployment.managed.as_ref()?);
+        config.add_properties(node, secrets);
+        config.rest = Rest::ChosenByService;
         Some(config.with_users_and_modules(node, secrets))
     }
 
@@ -62,7 +66,8 @@ impl ServerConfig {
     }
 
     /// Adds the parameters of a managed cache, under the names of the server's own settings.
-    fn add_parameters(&mut self, managed: &Managed) {
+    fn add_parameters(&mut self, node: &AnyNode<'_>, managed: &Managed) {
+        let declared = node.deployment.config_for(node.node);
         for parameter in &managed.parameters {
             let (name, text) = (parameter.parameter.name.as_str(), &parameter.value);
             let origin = parameter.span.map_or(ValueOrigin::Default, |span| ValueOrigin::Written(Some(span)));
@@ -73,7 +78,10 @@ impl ServerConfig {
                 let written =
                     self.entry(&key).map(|entry| entry.origin).filter(|origin| origin.is_configured());
                 self.set(key, vec![limits], written.unwrap_or(origin));
+            } else if let Some(value) = parameter.directive.and_then(|_| declared.value(name)) {
+                self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
             } else if let Some(directive) = parameter.directive {
+                // Our table of the service has its defaults as text.
                 self.set_printed(directive.name, text.as_bytes(), origin);
             } else {
                 self.set(
@@ -83,7 +91,24 @@ impl ServerConfig {
                 );
             }
         }
-        self.rest = Rest::ChosenByService;
+    }
+
+    /// Adds the settings that a service takes as properties of a cache, and the password of its default user.
+    fn add_properties(&mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) {
+        let declared = node.deployment.config_for(node.node);
+        let properties = Property::VARIANTS.iter().filter(|property| node.platform().has(**property));
+        for name in properties.flat_map(|property| property.settings()) {
+            let Some(value) = declared.value(name) else { continue };
+            let origin = node.setting(name).map_or(ValueOrigin::Default, origin_of);
+            self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
+        }
+        // With users, the service gets their passwords instead.
+        let requirepass = node.setting("requirepass").filter(|_| node.deployment.users.is_empty());
+        let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
+            Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
+            None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
+        };
+        self.insert(SettingKey::setting(&self.target, "requirepass"), entry);
     }
 
     /// ElastiCache has a parameter for each number of `client-output-buffer-limit`. `part` names one of them, as in
@@ -122,10 +147,7 @@ struct NodeReader<'a> {
 
 impl NodeReader<'_> {
     fn add(&mut self, key: SettingKey, setting: &Setting) {
-        let origin = match setting.origin {
-            Origin::Derived(derivation, span) => ValueOrigin::Derived(derivation, span),
-            other => ValueOrigin::Written(setting.value_span.or(other.span())),
-        };
+        let origin = origin_of(setting);
         let lines = match &setting.value {
             SettingValue::Secret(reference) => return self.add_secret(key, reference, origin),
             SettingValue::Value(value) => vec![value.clone()],
@@ -144,9 +166,7 @@ impl NodeReader<'_> {
     }
 
     fn add_secret(&mut self, key: SettingKey, reference: &SecretRef, origin: ValueOrigin) {
-        let value = self.secrets.get(reference).filter(|secret| !secret.0.is_empty());
-        let secret = ConfigValue::Secret { reference: Some(reference.clone()), value };
-        self.config.insert(key, ConfigEntry::new(secret, origin));
+        self.config.insert(key, ConfigEntry::new(resolve(reference, self.secrets), origin));
     }
 
     fn add_from_topology(&mut self, key: SettingKey, args: &[String], span: Span) {
@@ -195,6 +215,18 @@ impl NodeReader<'_> {
             }
         }
     }
+}
+
+fn origin_of(setting: &Setting) -> ValueOrigin {
+    match setting.origin {
+        Origin::Derived(derivation, span) => ValueOrigin::Derived(derivation, span),
+        other => ValueOrigin::Written(setting.value_span.or(other.span())),
+    }
+}
+
+fn resolve(reference: &SecretRef, secrets: &dyn SecretSource) -> ConfigValue {
+    let value = secrets.get(reference).filter(|secret| !secret.0.is_empty());
+    ConfigValue::Secret { reference: Some(reference.clone()), value }
 }
 
 fn words(args: &[String]) -> Value {

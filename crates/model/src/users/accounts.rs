@@ -223,16 +223,7 @@ impl Account {
 
     /// Its rules, without those that add or remove passwords. These can be printed.
     pub fn public_rules(&self) -> impl Iterator<Item = &AclRule> {
-        self.rules.iter().filter(|rule| {
-            !matches!(
-                rule,
-                AclRule::AddHash(_)
-                    | AclRule::RemoveHash(_)
-                    | AclRule::AddPassword(_)
-                    | AclRule::RemovePassword(_)
-                    | AclRule::ResetPass
-            )
-        })
+        self.rules.iter().filter(|rule| !rule.has_password() && **rule != AclRule::ResetPass)
     }
 
     pub fn can_log_in(&self) -> bool {

@@ -1,6 +1,7 @@
 //! What Redis Cloud cannot do.
 
 use cachewright_diagnostic::Diagnostic;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model};
 
 use crate::check::unsupported;
@@ -32,7 +33,7 @@ pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let earlier: Vec<_> = earlier.filter(|other| other.platform() == deployment.platform()).collect();
     for user in &deployment.users {
         let name = &user.name;
-        if name.value == "default" {
+        if name.value == DEFAULT_USER {
             let permissions = deployment.permissions(user);
             let is_restricted =
                 permissions.enabled && !(permissions.root.all_keys && permissions.root.has_all_commands());

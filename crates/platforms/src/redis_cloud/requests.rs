@@ -89,7 +89,7 @@ fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
     }
     let mut update = create.clone();
     update["enableDefaultUser"] =
-        deployment.user("default").is_none_or(|user| deployment.can_log_in(user)).into();
+        deployment.user(DEFAULT_USER).is_none_or(|user| deployment.can_log_in(user)).into();
     create["redisVersion"] = managed.version.version.to_string().into();
     if !deployment.is_essentials()
         && let Some(port) = deployment.spec.port

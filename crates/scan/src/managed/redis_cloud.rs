@@ -5,6 +5,7 @@ use cachewright_live::redis_cloud::{Account, Database};
 use cachewright_model::Persistence;
 use cachewright_model::spec::is_name;
 use cachewright_model::spec::raw::{RawNode, RawValue};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::managed::REDIS_CLOUD;
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
@@ -166,9 +167,9 @@ fn add_users(cache: &mut ManagedCache, account: &Account, database: &Database, h
         }
     }
     match (has_default_user, cache.table.get("users").is_some()) {
-        (true, false) => cache.put(&["config", "requirepass"], cache.password("default", 0)),
-        (true, true) => cache.add_user("default", nowhere("~* &* +@all"), true, 1),
-        (false, false) => cache.add_user("default", nowhere("-@all"), false, 0),
+        (true, false) => cache.put(&["config", "requirepass"], cache.password(DEFAULT_USER, 0)),
+        (true, true) => cache.add_user(DEFAULT_USER, nowhere("~* &* +@all"), true, 1),
+        (false, false) => cache.add_user(DEFAULT_USER, nowhere("-@all"), false, 0),
         (false, true) => {}
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_diagnostic::{SourceId, Span};
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
 use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::{Directive, DirectiveFacts, RepeatBehavior, Target, Version};
 use cachewright_servers::text::acl::{AclRule, AclUser, read_conf_user, write_rule};
 use cachewright_servers::text::conf::ConfDirective;
@@ -85,7 +86,7 @@ impl ServerTables {
 
     /// Unless it is declared, the default user has all permissions.
     fn add_implicit_default_user(&mut self, span: Span, password: Option<RawNode>, target: &Target) {
-        if self.users.get("default").is_some() {
+        if self.users.get(DEFAULT_USER).is_some() {
             return;
         }
         let password = password.filter(|password| matches!(password.value, RawValue::Table(_)));
@@ -97,7 +98,7 @@ impl ServerTables {
         if let Some(password) = password {
             user.set("passwords", password.value, password.span);
         }
-        self.users.set("default", RawValue::Table(user), span);
+        self.users.set(DEFAULT_USER, RawValue::Table(user), span);
     }
 
     /// A later declaration replaces an earlier one, as in Redis 6.

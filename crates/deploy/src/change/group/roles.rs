@@ -1,6 +1,7 @@
 //! Compares the roles of a deployment's servers: which one is the primary, and whether the others replicate from it.
 
 use cachewright_live::{Link, ObservedSet, Role, ServerState};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_render::{port_setting, text_setting};
 
@@ -190,7 +191,7 @@ fn broken_link_advice(
     reports: &[NodeReport<'_>],
 ) -> Action {
     let user = deployment.replication.as_ref().and_then(|login| login.user.as_ref());
-    let user = user.map_or("default", |user| user.value.as_str());
+    let user = user.map_or(DEFAULT_USER, |user| user.value.as_str());
     let is_replica_login = |change: &Change| match &change.subject {
         Subject::Setting(name) => {
             change.class.is_drift() && crate::change::REPLICATION_LOGIN.contains(&name.as_str())
@@ -200,7 +201,7 @@ fn broken_link_advice(
     // Additional users or passwords do not break a login.
     let is_primary_user = |change: &Change| match &change.subject {
         Subject::User(name) => change.class == ChangeClass::Changed && name == user,
-        Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == "default",
+        Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == DEFAULT_USER,
         _ => false,
     };
     let causes_on = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {

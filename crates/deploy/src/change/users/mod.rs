@@ -5,7 +5,11 @@ mod wording;
 
 use cachewright_diagnostic::pluralize;
 use cachewright_model::spec::UserPassword;
-use cachewright_model::users::{AccessDifference, Account, DEFAULT_USER, UserDifference, Users, UsersOrigin};
+use cachewright_model::users::{
+    AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
+};
+use cachewright_model::{AnyNode, NoSecrets, SettingValue};
+use cachewright_servers::catalog::Release;
 
 pub(crate) use self::wording::describe_edit;
 use self::wording::{describe_live, display_rules, prevention};
@@ -53,6 +57,34 @@ pub(super) fn changes(
         }
     }
     changes
+}
+
+/// What happens to the users in the spec if their node goes from one release to another, and reads the same rules there.
+pub(crate) fn upgrade_changes(node: &AnyNode<'_>, releases: [Release; 2]) -> Vec<Change> {
+    let channels = match node.setting("acl-pubsub-default").map(|setting| &setting.value) {
+        Some(SettingValue::Value(value)) => Some(value),
+        _ => None,
+    };
+    let [old, new] = releases.map(|release| {
+        let dialect =
+            AclDialect::new(node.target().catalog_for(release.engine), release.versions.last, channels);
+        Users::from_spec(node, dialect, &NoSecrets)
+    });
+    changes(compare_users(&old, &new), &old, &new, false)
+}
+
+/// The risk of a change to how clients log in as the default user, if it stays enabled.
+pub(super) fn default_login_hazard(differences: &[UserDifference<'_>]) -> Option<Hazard> {
+    differences.iter().find_map(|difference| match difference {
+        UserDifference::Changed { name: DEFAULT_USER, old, new, access } if new.permissions.enabled => {
+            if new.is_open() && !old.is_open() {
+                return Some(Hazard::new(Risk::Exposure, EXPOSURE));
+            }
+            let loses_login = old.can_log_in() && !access.removed_passwords.is_empty();
+            loses_login.then(|| lockout(DEFAULT_USER, PASSWORD_LOCKOUT))
+        }
+        _ => None,
+    })
 }
 
 fn added(name: &str, new: &Account) -> Change {

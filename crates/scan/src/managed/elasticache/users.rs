@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 use cachewright_model::spec::is_name;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::{Engine, Release};
 use cachewright_servers::text::acl::read_rules;
 
@@ -32,7 +33,7 @@ impl<'a> Module<'a> {
                 token.as_str().and_then(reference_path).is_some_and(|path| path.starts_with("random_"));
             let is_certain = text(token).known().is_some() || token.as_str() == Some(UNKNOWN) || is_generated;
             if is_certain {
-                cache.set(&["config", "requirepass"], cache.password("default", 0), body.span);
+                cache.set(&["config", "requirepass"], cache.password(DEFAULT_USER, 0), body.span);
             } else {
                 cache.unknown(Property::Password.name(), body.span, String::new());
             }

@@ -85,6 +85,14 @@ pub enum AclRule {
 }
 
 impl AclRule {
+    /// Whether the rule contains a password or its hash.
+    pub fn has_password(&self) -> bool {
+        matches!(
+            self,
+            Self::AddPassword(_) | Self::RemovePassword(_) | Self::AddHash(_) | Self::RemoveHash(_)
+        )
+    }
+
     /// Whether the rule is allowed in a selector; the others are only for users.
     pub(crate) fn is_allowed_in_selector(&self) -> bool {
         matches!(

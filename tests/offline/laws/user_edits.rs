@@ -1,0 +1,207 @@
+//! An edit of a user has the same changes and risks on every platform, and in files without a spec.
+
+use std::collections::BTreeSet;
+
+use cachewright_deploy::diff::report::{DiffFormat, DiffReport, emit};
+use cachewright_deploy::diff::sides::StackComparison;
+use cachewright_deploy::diff::{Diff, DiffSide, diff};
+use cachewright_diagnostic::Sources;
+use cachewright_lint::example::compile_example;
+use cachewright_model::Model;
+use cachewright_scan::files::AccessPolicy;
+use cachewright_scan::input::read_stack;
+use cachewright_servers::catalog::{Engine, Release};
+use cachewright_test_fleets::generated::{self, Fleet, PLATFORMS};
+use cachewright_test_fleets::mutations::specs::TODAY;
+use cachewright_test_fleets::spec_files::format_diagnostics;
+use cachewright_test_servers::files::temp_dir_with;
+use cachewright_test_servers::sampling::is_exhaustive;
+use serde_json::Value;
+
+/// The old and the new rules of the user `edited`, as in an ACL file, and each change with its risk. Empty rules mean
+/// that there is no such user.
+struct Edit(&'static str, &'static str, &'static [&'static str]);
+
+const EDITS: [Edit; 20] = [
+    Edit("on >A ~a:* +get +set", "on >A +set +get ~a:*", &[]),
+    Edit("on >A ~a:* +@read -get", "on >A ~a:* -get +@read", &["gains get"]),
+    Edit("on >A ~a:* +get +set", "on >A ~a:* +get", &["loses set: lockout"]),
+    Edit("on >A ~a:* +get +set", "on >A ~a:* +get +del", &["gains del; loses set: lockout"]),
+    Edit("on >A ~a:* +get", "on >A ~a:* +get +client|setname", &["gains client|setname"]),
+    Edit("on >A ~a:* +get", "on >A ~a:* +get +@transaction", &["gains discard, exec, multi, unwatch, watch"]),
+    Edit("on >A ~a:* +get", "on >A ~a:* ~b:* +get", &["gains ~b:*"]),
+    Edit("on >A ~a:* +get", "on >A ~* +get", &["gains all keys"]),
+    Edit("on >A ~* +get", "on >A ~a:* +get", &["loses all keys except ~a:*: lockout"]),
+    Edit("on >A ~a:* +get +set", "on >A %R~a:* +get +set", &["loses %W~a:*: lockout"]),
+    Edit("on >A &* +publish", "on >A resetchannels &a +publish", &["loses all channels except &a: lockout"]),
+    Edit("on >A ~a:* +get", "on >A ~a:* +get (~b:* +set)", &["gains (~b:* +set)"]),
+    Edit("on >A ~a:* +get (~b:* +set)", "on >A ~a:* +get", &["loses (~b:* +set): lockout"]),
+    Edit("on >A ~a:* +get", "on >A >B ~a:* +get", &["gains 1 password"]),
+    Edit("on >A ~a:* +get", "on >B ~a:* +get", &["gains 1 password", "loses 1 password: lockout"]),
+    Edit("on >A ~a:* +get", "on nopass ~a:* +get", &["accepts any password: exposure"]),
+    Edit("on >A ~a:* +get", "off >A ~a:* +get", &["disabled: lockout"]),
+    Edit("off >A ~a:* +get", "on >A ~a:* +get", &["enabled"]),
+    Edit("", "on >A ~a:* +get", &["added"]),
+    Edit("on >A ~a:* +get", "", &["removed: lockout"]),
+];
+
+impl Edit {
+    /// Whether `check` refuses one of the users there, so that there is nothing to compare.
+    fn is_impossible(&self, fleet: &Fleet, platform: &str) -> bool {
+        let has = |text: &str| self.0.contains(text) || self.1.contains(text);
+        // Selectors and permissions for reading only came with 7.0.
+        let lacks_syntax = fleet.version == "6.2" && (has("(") || has("%"));
+        let is_refused = match platform {
+            "redis-cloud" => has("nopass") || has(">A >B"),
+            "elasticache" => has("nopass") && fleet.engine == "valkey",
+            _ => false,
+        };
+        lacks_syntax || is_refused
+    }
+
+    fn expected(&self) -> BTreeSet<String> {
+        self.2.iter().map(|change| format!("edited: {change}")).collect()
+    }
+}
+
+/// The spec of a fleet with the user `edited`. `None` if the platform cannot have the fleet.
+fn spec(fleet: &Fleet, platform: &str, rules: &str) -> Option<String> {
+    // The table of users must be the last one.
+    let spec =
+        Fleet { app_rules: Some("~app:* +get"), has_memcached: false, ..fleet.clone() }.spec(platform)?;
+    let Some((state, rules)) = rules.split_once(' ') else { return Some(spec) };
+    let (passwords, rules): (Vec<&str>, Vec<&str>) = rules.split(' ').partition(|rule| rule.starts_with('>'));
+    let mut keys = vec![format!("enabled = {}", state == "on"), format!("rules = \"{}\"", rules.join(" "))];
+    if !passwords.is_empty() {
+        let references: Vec<String> =
+            passwords.iter().map(|rule| format!("{{ env = \"{}\" }}", &rule[1..])).collect();
+        keys.push(format!("passwords = [{}]", references.join(", ")));
+    }
+    Some(format!("{spec}edited = {{ {} }}\n", keys.join(", ")))
+}
+
+/// The changes of users and of `requirepass` in the JSON report. A spec also names the secret of a password, which is left out.
+fn reported(diff: &Diff<'_>, model: &Model, sources: &Sources) -> BTreeSet<String> {
+    let report = DiffReport { diff, steps: &[], model, sources, default_span: model.span };
+    let document: Value = serde_json::from_str(&emit(&report, DiffFormat::Json, false)).unwrap();
+    let of_nodes =
+        document["nodes"].as_array().unwrap().iter().flat_map(|node| node["changes"].as_array().unwrap());
+    let changes = of_nodes.chain(document["deployments"].as_array().unwrap());
+    let describe = |change: &Value| {
+        let effect = match change["effect"].as_str() {
+            Some(effect) => effect.split(" (env").next().unwrap(),
+            None if change["kind"] == "setting" => "changed",
+            None if change["old"].is_null() => "added",
+            None => "removed",
+        };
+        let parts = [change["name"].as_str(), Some(effect), change["risk_kind"].as_str()];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
+    };
+    changes
+        .filter(|change| change["kind"] == "user" || change["name"] == "requirepass")
+        .map(describe)
+        .collect()
+}
+
+fn changes_of_specs(specs: [&str; 2]) -> BTreeSet<String> {
+    let compiled = specs.map(|spec| compile_example(spec, &[]));
+    let [old, new] = compiled.each_ref().map(|compiled| {
+        compiled.checked_model().unwrap_or_else(|| panic!("{}\n{}", format_diagnostics(compiled), specs[1]))
+    });
+    let diff = diff(DiffSide { model: &old, files: &[] }, DiffSide { model: &new, files: &[] });
+    reported(&diff, &new, &compiled[1].sources)
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn an_edit_of_a_user_is_the_same_on_every_platform() {
+    let fleets = generated::sample();
+    let mut violations = Vec::new();
+    for (number, edit) in EDITS.iter().enumerate() {
+        for platform in PLATFORMS {
+            // Each edit starts at another fleet. A long run takes all of them.
+            let rotated = fleets.iter().cycle().skip(number).take(fleets.len());
+            let specs = rotated
+                .filter(|fleet| !edit.is_impossible(fleet, platform))
+                .filter_map(|fleet| spec(fleet, platform, edit.0).zip(spec(fleet, platform, edit.1)));
+            for (old, new) in specs.take(if is_exhaustive() { fleets.len() } else { 1 }) {
+                let found = changes_of_specs([&old, &new]);
+                if found != edit.expected() {
+                    violations.push(format!("`{}` to `{}`: {found:?}\n{new}", edit.0, edit.1));
+                }
+            }
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+/// The name and the text of each kind of file that can have the user.
+fn files(rules: &str) -> [(&'static str, String); 3] {
+    let line = if rules.is_empty() { String::new() } else { format!("user edited {rules}") };
+    let mut command = vec!["redis-server".to_owned(), "--requirepass".to_owned(), "P".to_owned()];
+    if !line.is_empty() {
+        command.extend(format!("--{line}").split(' ').map(str::to_owned));
+    }
+    [
+        ("redis.conf", format!("requirepass P\n{line}\n")),
+        ("users.acl", format!("user default on >P ~* &* +@all\n{line}\n")),
+        ("compose.yaml", format!("services:\n  cache:\n    image: redis:7.2\n    command: {command:?}\n")),
+    ]
+}
+
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn an_edit_of_a_user_is_the_same_in_files() {
+    let mut violations = Vec::new();
+    for edit in &EDITS {
+        for ((name, old), (_, new)) in files(edit.0).into_iter().zip(files(edit.1)) {
+            let found = changes_of_files(name, [&old, &new]);
+            if found != edit.expected() {
+                violations.push(format!("{name}, `{}` to `{}`: {found:?}", edit.0, edit.1));
+            }
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+fn changes_of_files(name: &str, texts: [&str; 2]) -> BTreeSet<String> {
+    let release = Release { engine: Engine::Redis, versions: "7.2".parse().unwrap() };
+    let [old, new] = texts.map(|text| {
+        let dir = temp_dir_with(&[(name, text)]);
+        read_stack(&[dir.path().join(name)], AccessPolicy::Repository { allowed: &[] }).unwrap()
+    });
+    let Ok(files) = StackComparison::new(old, new, Some(release), TODAY) else {
+        panic!("refused: {texts:?}")
+    };
+    reported(&files.diff(), &files.new.model, &files.new.stack.sources)
+}
+
+#[test]
+fn an_edit_of_requirepass_is_the_same_everywhere() {
+    let fleet = Fleet {
+        topology: "standalone",
+        engine: "redis",
+        version: "7.2",
+        replicas: 0,
+        settings: Vec::new(),
+        app_rules: None,
+        has_memcached: false,
+    };
+    for (old, new, risk) in
+        [(Some("A"), Some("B"), "lockout"), (None, Some("A"), "lockout"), (Some("A"), None, "exposure")]
+    {
+        let expected = BTreeSet::from([format!("requirepass: changed: {risk}")]);
+        // Redis Cloud generates a password if the spec has none, so nothing is exposed there.
+        for platform in PLATFORMS.into_iter().filter(|platform| *platform != "redis-cloud" || new.is_some()) {
+            // `config` is the last table.
+            let [old, new] = [old, new].map(|name| {
+                let line = name.map_or(String::new(), |name| format!("requirepass.env = \"{name}\"\n"));
+                fleet.spec(platform).unwrap() + &line
+            });
+            assert_eq!(changes_of_specs([&old, &new]), expected, "{old}\n{new}");
+        }
+        let [old, new] =
+            [old, new].map(|password| format!("port 6379\nrequirepass \"{}\"\n", password.unwrap_or("")));
+        assert_eq!(changes_of_files("redis.conf", [&old, &new]), expected, "{old}\n{new}");
+    }
+}
