@@ -37,6 +37,10 @@ pub struct Runtime {
     pub ports: Vec<PublishedPort>,
     /// (Name, address) of each entry that it adds to `/etc/hosts`. The address can be `host-gateway`.
     pub extra_hosts: Vec<(String, String)>,
+    /// The Compose networks that it is on. Empty if they are unknown.
+    pub networks: Vec<String>,
+    /// The Services with an address of their own that lead to it.
+    pub services: Vec<ServiceAddress>,
     /// The Kubernetes namespace.
     pub namespace: Option<String>,
     /// In bytes.
@@ -146,6 +150,15 @@ pub struct PublishedPort {
     pub is_udp: bool,
     pub scope: PortScope,
     pub span: Span,
+}
+
+/// A Service that only forwards the ports that it lists. A headless one is just a name for its pods.
+#[derive(Debug, Clone)]
+pub struct ServiceAddress {
+    /// Its name, in the long and short forms.
+    pub names: Vec<String>,
+    /// (Port of the Service, port in the container).
+    pub ports: Vec<(u16, u16)>,
 }
 
 /// Who can connect to a published port, from fewest to most.

@@ -174,7 +174,7 @@ fn check_cluster(model: &Model, cluster: &Deployment) -> Option<Diagnostic> {
 
 fn check_existing_cluster(nodes: &[&Peer]) -> Vec<Diagnostic> {
     let has_remote_peer = |node: &Peer| {
-        let has_remote_copy = node.copies > 1 && node.network() != Network::DockerHost;
+        let has_remote_copy = node.endpoint.copies > 1 && node.network() != Network::DockerHost;
         has_remote_copy || nodes.iter().any(|other| other.endpoint.is_remote_from(&node.endpoint))
     };
     let remote = nodes.iter().filter(|node| has_remote_peer(node));

@@ -17,8 +17,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                     check_loopback(peers, client, address)
                 }
                 Some((_, server)) => check_role(client, server, address)
-                    .or_else(|| check_cycle(peers, client, server, address)),
-                None => check_port(peers, client, address),
+                    .or_else(|| check_cycle(peers, client, server, address))
+                    .or_else(|| check_gateway(client, server, address)),
+                None => check_unreached(peers, client, address),
             });
         }
     }
@@ -54,7 +55,7 @@ fn check_role(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Optio
         );
     }
     let upstream = server.replicaof().filter(|upstream| {
-        client.sentinel.is_some() && server.copies == 1 && upstream.value != address.value
+        client.sentinel.is_some() && server.endpoint.copies == 1 && upstream.value != address.value
     })?;
     let title = format!("`{name}` monitors `{}`, which is a replica", server.name.value);
     let diagnostic = Diagnostic::new(RULE, address.span, title)
@@ -87,10 +88,49 @@ fn check_cycle(
     Some(Diagnostic { level: Level::Warning, ..diagnostic })
 }
 
-fn check_port(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+fn check_gateway(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
+    if !server.endpoint.is_behind_loopback_for(&client.endpoint, address) {
+        return None;
+    }
+    let title = format!(
+        "on Linux, `{}` cannot reach `{}` through the host: the port is only published on loopback",
+        client.name.value, server.name.value
+    );
+    let diagnostic = Diagnostic::new(RULE, address.span, title)
+        .help("use the name of the primary's service, and the port in its container");
+    Some(Diagnostic { level: Level::Warning, ..diagnostic })
+}
+
+fn check_unreached(peers: &Peers, client: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
     let on_host: Vec<_> =
         peers.on_host(client, address).filter(|(_, other)| !std::ptr::eq(*other, client)).collect();
     let [(_, server)] = on_host.as_slice() else { return None };
+    if server.endpoint.is_cut_off_from(&client.endpoint, &address.host) {
+        let title =
+            format!("`{}` cannot find `{}`: they share no network", client.name.value, server.name.value);
+        let diagnostic = Diagnostic::new(RULE, address.span, title).related(server.name.span, "its primary");
+        return Some(diagnostic.help("put both on one network, without `network_mode`"));
+    }
+    match server.endpoint.service_ports(&address.host) {
+        Some(ports) => check_service_port(client, &ports, address),
+        None => check_port(client, server, address),
+    }
+}
+
+fn check_service_port(client: &Peer, ports: &[u16], address: &Spanned<Address>) -> Option<Diagnostic> {
+    // `wrong-target-port` reports a Service that forwards nothing to the server.
+    let port = ports.first()?;
+    if ports.contains(&address.port) {
+        return None;
+    }
+    let title = format!(
+        "`{}` connects to port {} of its primary's Service, which forwards port {port}",
+        client.name.value, address.port
+    );
+    Some(Diagnostic::new(RULE, address.span, title).help(format!("use port {port}")))
+}
+
+fn check_port(client: &Peer, server: &Peer, address: &Spanned<Address>) -> Option<Diagnostic> {
     let is_container_address = server.endpoint.has_address(&address.host);
     if server.runtime.is_some() && !is_container_address {
         // A published port may forward to it.

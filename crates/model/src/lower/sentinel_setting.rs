@@ -137,8 +137,12 @@ pub(super) fn parse_lines(
             Some(Misread::LineIgnored) => "an empty string does not change the value".to_owned(),
             _ => format!("it would use {}{milliseconds}", line.join(" ")),
         };
-        raw.report_misread(&validation, span, unit, Some(note), diagnostics);
-        if validation.misread().is_some() {
+        // In a spec, an empty value is how to do without one that would be derived. No line is rendered for it.
+        let turns_off = validation.misread() == Some(Misread::LineIgnored)
+            && directive.owner == SettingOwner::Ours
+            && raw.context.uses_spec_syntax();
+        if validation.misread().is_some() && !turns_off {
+            raw.report_misread(&validation, span, unit, Some(note), diagnostics);
             misread_span = Some(span);
         }
 

@@ -63,7 +63,8 @@ impl Peers {
     fn is_alone(&self, set: &ReplicaSet, index: usize, may_be_replica: impl Fn(&Peer) -> bool) -> bool {
         let peer = &self.all[index];
         // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
-        let may_get_replicas = (peer.copies > 1 && self.all.iter().any(|other| other.sentinel.is_some()))
+        let may_get_replicas = (peer.endpoint.copies > 1
+            && self.all.iter().any(|other| other.sentinel.is_some()))
             || !peer.config().bool_equals("cluster-enabled", false);
         set.known_primary() == Some(index)
             && peer
@@ -81,7 +82,7 @@ impl Peers {
     /// name their primary by an outside address, there are probably more of them on other hosts.
     fn is_complete(&self, set: &ReplicaSet, members: &[usize], may_belong: impl Fn(&Peer) -> bool) -> bool {
         let primary = set.known_primary().map(|index| &self.all[index]);
-        let count: usize = members.iter().map(|index| self.all[*index].copies).sum();
+        let count: usize = members.iter().map(|index| self.all[*index].endpoint.copies).sum();
         let is_private = |peer: &Peer| {
             let mut upstreams = peer.endpoint.primaries();
             upstreams
@@ -178,7 +179,7 @@ impl Assembler<'_> {
     fn nodes(&mut self, set: &ReplicaSet, members: &[usize]) -> Vec<Node> {
         let peers = members.iter().map(|index| &self.peers.all[*index]);
         let copies: Vec<&Peer> =
-            peers.flat_map(|peer| std::iter::repeat_n(peer, peer.copies.min(MAX_COPIES))).collect();
+            peers.flat_map(|peer| std::iter::repeat_n(peer, peer.endpoint.copies.min(MAX_COPIES))).collect();
         let node = |peer: &Peer| {
             let sentinel =
                 peer.sentinel.iter().flat_map(Model::sentinel_sets).find_map(|set| set.nodes.first());

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use cachewright_diagnostic::{Span, Spanned};
 
 use super::{Address, is_host, same_host};
-use crate::runtime::{NetworkMode, Runtime};
+use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
 use crate::{NodeKind, is_loopback};
 
 /// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
@@ -51,9 +51,12 @@ pub struct Endpoint {
     pub has_own_network: bool,
     /// Whether it is only a configuration file, whose path may then name its host.
     is_file: bool,
-    /// (Port outside, port inside) for each published port, or port of a Service.
-    forwarded_ports: Vec<(u16, u16)>,
+    has_no_network: bool,
+    /// Its published TCP ports, and those of its Services.
+    forwarded_ports: Vec<PublishedPort>,
     extra_hosts: Vec<(String, String)>,
+    networks: Vec<String>,
+    services: Vec<ServiceAddress>,
     namespace: Option<String>,
 }
 
@@ -130,8 +133,13 @@ impl Endpoint {
                 container.network.is_none() && !container.is_managed && !container.is_image_only
             }),
             is_file: runtime.is_none(),
-            forwarded_ports: ports.filter_map(|port| Some((port.published?, port.target))).collect(),
+            forwarded_ports: ports.copied().collect(),
+            has_no_network: container
+                .and_then(|container| container.network)
+                .is_some_and(|mode| mode.value == NetworkMode::Disabled),
             extra_hosts: container.map(|container| container.extra_hosts.clone()).unwrap_or_default(),
+            networks: container.map(|container| container.networks.clone()).unwrap_or_default(),
+            services: container.map(|container| container.services.clone()).unwrap_or_default(),
             namespace: container.and_then(|container| container.namespace.clone()),
         }
     }
@@ -191,6 +199,62 @@ impl Endpoint {
         !(self.may_share_loopback_with(other) || may_join(self) && may_join(other))
     }
 
+    /// Whether `host` is its name in Compose, but `client` shares no network with it, and so cannot resolve that.
+    pub fn is_cut_off_from(&self, client: &Endpoint, host: &str) -> bool {
+        if !matches!(self.network, Network::Container(_)) || !self.has_address(host) {
+            return false;
+        }
+        if client.network == Network::DockerHost {
+            // The machine does not use Docker's DNS, but it has a route to each container.
+            return !host.contains(['.', ':']);
+        }
+        let are_known = !self.networks.is_empty() && !client.networks.is_empty();
+        self.has_no_network
+            || client.has_no_network
+            || are_known && self.networks.iter().all(|network| !client.networks.contains(network))
+    }
+
+    /// Whether a container connects through the host gateway, to a port that is only published on the machine's
+    /// loopback address. That works with Docker Desktop, but not on Linux.
+    pub fn is_behind_loopback_for(&self, client: &Endpoint, address: &Address) -> bool {
+        let mut ports =
+            self.forwarded_ports.iter().filter(|port| port.published == Some(address.port)).peekable();
+        matches!(client.network, Network::Container(_))
+            && is_host_gateway(&client.after_extra_hosts(address).host)
+            && ports.peek().is_some()
+            && ports.all(|port| port.scope == PortScope::Loopback)
+    }
+
+    /// Whether `host` looks like `PROJECT-NAME-1` or `NAME.PROJECT_NETWORK`. The project is named when it is started.
+    pub(super) fn may_have_generated_name(&self, host: &str) -> bool {
+        let (Network::Container(_), Some(name)) = (self.network, self.addresses.first()) else {
+            return false;
+        };
+        let on_network =
+            |rest: &str| self.networks.iter().any(|network| rest.ends_with(&format!("_{network}")));
+        host.ends_with(&format!("-{name}-1"))
+            || host.ends_with(&format!("_{name}_1"))
+            || host.strip_prefix(&format!("{name}.")).is_some_and(on_network)
+    }
+
+    /// If `host` is a Service that only forwards some ports: those of them that lead to this server.
+    pub fn service_ports(&self, host: &str) -> Option<Vec<u16>> {
+        let is_named =
+            |service: &&ServiceAddress| service.names.iter().any(|name| self.is_called(name, host));
+        let mut services = self.services.iter().filter(is_named).peekable();
+        services.peek()?;
+        let ports = services.flat_map(|service| &service.ports);
+        Some(ports.filter(|(_, target)| self.listens_on(*target)).map(|(port, _)| *port).collect())
+    }
+
+    /// Whether `host` is a way to write one of its names. Manifests often leave the namespace and the cluster's domain
+    /// open.
+    fn is_called(&self, name: &str, host: &str) -> bool {
+        same_host(name, host)
+            || matches!(self.network, Network::Pod(_))
+                && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
+    }
+
     fn machine(&self) -> Option<&str> {
         self.own_host().filter(|host| is_host(host) && !is_loopback(host))
     }
@@ -200,7 +264,9 @@ impl Endpoint {
     }
 
     fn is_forwarded_from(&self, port: u16) -> bool {
-        self.forwarded_ports.iter().any(|(outside, inside)| *outside == port && self.listens_on(*inside))
+        self.forwarded_ports
+            .iter()
+            .any(|entry| entry.published == Some(port) && self.listens_on(entry.target))
     }
 
     /// Whether this port of the machine that runs the containers leads to it.
@@ -217,7 +283,7 @@ impl Endpoint {
         let (address, port) = (client.after_extra_hosts(address), address.port);
         // Between two files, nothing shows that one of them is in a container.
         let is_gateway = (self.network, client.network) != (Network::Unknown, Network::Unknown)
-            && HOST_GATEWAYS.iter().any(|gateway| same_host(gateway, &address.host));
+            && is_host_gateway(&address.host);
         let name_length = if address.is_loopback() {
             let is_reached = if self.may_share_loopback_with(client) {
                 self.listens_on(port)
@@ -230,10 +296,16 @@ impl Endpoint {
         } else if is_gateway && self.has_machine_port(port) {
             0
         } else {
-            // A container's own name leads past its published ports, but a Service forwards.
-            let is_direct = matches!(self.network, Network::Container(_)) && self.has_address(&address.host);
-            let is_forwarded = self.is_forwarded_from(port) || self.announced_port == Some(port);
-            if !self.listens_on(port) && (is_direct || !is_forwarded) {
+            let is_reached =
+                if matches!(self.network, Network::Container(_)) && self.has_address(&address.host) {
+                    // A container's own name leads past its published ports.
+                    self.listens_on(port) && !self.is_cut_off_from(client, &address.host)
+                } else if let Some(ports) = self.service_ports(&address.host) {
+                    ports.contains(&port)
+                } else {
+                    self.listens_on(port) || self.is_forwarded_from(port) || self.announced_port == Some(port)
+                };
+            if !is_reached {
                 return None;
             }
             self.name_length(client, &address.host)?
@@ -264,16 +336,11 @@ impl Endpoint {
 
     /// The length of the longest of its names that `host` is, as `client` sees it.
     fn name_length(&self, client: &Endpoint, host: &str) -> Option<usize> {
-        // Manifests often leave the namespace and the cluster's domain open.
-        let is_qualified = |name: &str| {
-            matches!(self.network, Network::Pod(_))
-                && host.strip_prefix(name).is_some_and(|rest| rest.starts_with('.') && rest.contains(".svc"))
-        };
         // Each Compose project has a network and a DNS of its own.
         let is_private = matches!(self.network, Network::Container(_)) && self.project != client.project;
         let given = if is_private { &[][..] } else { &self.addresses[..] };
         let names = given.iter().chain(&self.announced_host).chain(&self.bind);
-        let longest = names.filter(|name| same_host(name, host) || is_qualified(name)).map(String::len).max();
+        let longest = names.filter(|name| self.is_called(name, host)).map(String::len).max();
         let path = &self.declaration.value;
         let is_in_path = || path.iter().chain(path.file_stem()).any(|part| part.eq_ignore_ascii_case(host));
         longest.or_else(|| (self.is_file && is_in_path()).then_some(0))
@@ -295,6 +362,10 @@ impl Endpoint {
             && !self.addresses.iter().any(|own| is_ip(own));
         self.has_machine_port(address.port) || (may_be_assigned && self.listens_on(address.port))
     }
+}
+
+fn is_host_gateway(host: &str) -> bool {
+    HOST_GATEWAYS.iter().any(|gateway| same_host(gateway, host))
 }
 
 fn is_routable(address: &str) -> bool {

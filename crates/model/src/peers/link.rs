@@ -142,8 +142,9 @@ impl Peers {
                 links.push(link(&self.all[index], LinkKind::Monitoring(own), named));
             }
             // A peer with several copies stands for several sentinels, which also connect to each other.
-            let others =
-                sentinels.iter().filter(|(server, ..)| client.copies > 1 || !std::ptr::eq(client, *server));
+            let others = sentinels
+                .iter()
+                .filter(|(server, ..)| client.endpoint.copies > 1 || !std::ptr::eq(client, *server));
             links.extend(
                 others.map(|&(server, other, _)| link(server, LinkKind::Voting { own, other }, None)),
             );
@@ -159,7 +160,7 @@ impl Peers {
             let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
             for &peer in &nodes {
                 let alike = nodes.iter().filter(|other| has_password(other) == has_password(peer));
-                if alike.map(|other| other.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS {
+                if alike.map(|other| other.endpoint.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS {
                     links.push(Link {
                         client: peer,
                         server: peer,

@@ -14,8 +14,6 @@ use crate::{Deployment, EffectiveConfig, Model, Monitor, Node, Topology};
 pub struct Peer {
     /// Its service, workload, unit or file.
     pub name: Spanned<String>,
-    /// How many servers run with this configuration.
-    pub copies: usize,
     /// With only the `replicaof` and `sentinel monitor` lines that are certainly in effect.
     pub endpoint: Endpoint,
     pub runtime: Option<Runtime>,

@@ -68,14 +68,19 @@ impl Resolver {
     /// - A primary's file rarely states its address. If only one server fits an address, it is at that address.
     /// - Pods with a sentinel beside the server get their roles at run time. The first pod is the primary, and the
     ///   sentinels monitor it.
+    /// - Whoever names a container means that container, even with a wrong port or from another network.
     /// - A sentinel whose address is a placeholder monitors the primary that others know by the same name.
     #[must_use]
     pub fn with_assumptions(mut self) -> Self {
+        self.assumes = true;
         // By port: the addresses at which there is no server, and whether a sentinel monitors one of them.
         let mut unmatched: BTreeMap<u16, (BTreeSet<Address>, bool)> = BTreeMap::new();
         for client in &self.endpoints {
             for address in client.primaries() {
-                if !address.is_loopback() && self.best_fits(client, address).is_empty() {
+                if !address.is_loopback()
+                    && self.resolve(client, address).is_none()
+                    && self.best_fits(client, address).is_empty()
+                {
                     let (addresses, is_monitored) = unmatched.entry(address.port).or_default();
                     addresses.insert(address.canonical());
                     *is_monitored |= client.kind == NodeKind::Sentinel;
@@ -94,7 +99,7 @@ impl Resolver {
                 self.assumed_addresses.insert(address, only);
             }
         }
-        Resolver { assumes: true, ..self }
+        self
     }
 
     /// The primaries that [`Self::with_assumptions`] has placed at an address.
@@ -120,12 +125,32 @@ impl Resolver {
     pub fn resolve(&self, client: &Endpoint, address: &Address) -> Option<usize> {
         let fits = self.best_fits(client, address);
         let Some((first, others)) = fits.split_first() else {
-            return self.assumed_addresses.get(&address.canonical()).copied();
+            let assumed = self.assumed_addresses.get(&address.canonical()).copied();
+            return assumed.or_else(|| self.meant_container(client, address));
         };
         others
             .iter()
             .all(|other| self.endpoints[*other].is_copy_of(&self.endpoints[*first]))
             .then_some(*first)
+    }
+
+    /// The only container that `client` can mean: by its name, but with a wrong port or from another network, or by a
+    /// name that Compose generates.
+    fn meant_container(&self, client: &Endpoint, address: &Address) -> Option<usize> {
+        if !self.assumes || address.is_loopback() {
+            return None;
+        }
+        let mut named = self.on_host(client, address);
+        if named.is_empty() {
+            let fits = |server: &Endpoint| {
+                server.project == client.project
+                    && server.declaration != client.declaration
+                    && server.may_have_generated_name(&address.host)
+            };
+            named.extend(self.servers().filter(|(_, server)| fits(server)).map(|(index, _)| index));
+        }
+        let [only] = named[..] else { return None };
+        matches!(self.endpoints[only].network, Network::Container(_) | Network::Pod(_)).then_some(only)
     }
 
     fn best_fits(&self, client: &Endpoint, address: &Address) -> Vec<usize> {

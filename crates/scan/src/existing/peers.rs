@@ -48,9 +48,10 @@ pub(super) fn check_together(
 
 /// Adds what only follows from links that are assumed, as they are by `import`. It is never an error.
 fn add_likely(likely: Diagnostics, found: &mut Diagnostics) {
-    let certain: BTreeSet<_> = found.iter().map(|diagnostic| (diagnostic.rule, diagnostic.span())).collect();
+    // A line with a certain finding, such as a wrong address, needs no guess about what would follow.
+    let certain: BTreeSet<_> = found.iter().map(Diagnostic::span).collect();
     for diagnostic in likely {
-        if !certain.contains(&(diagnostic.rule, diagnostic.span())) {
+        if !certain.contains(&diagnostic.span()) {
             let note =
                 "the files do not show which server is the primary, so this assumes the only one that fits";
             found.push(Diagnostic { level: Level::Warning, ..diagnostic }.note(note));
@@ -91,7 +92,6 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     }
     Some(Peer {
         name: result.row(server).name,
-        copies: endpoint.copies,
         endpoint,
         runtime: server.runtime.clone(),
         deployment,

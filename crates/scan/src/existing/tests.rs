@@ -222,6 +222,11 @@ fn an_address_means_what_it_does_inside_the_container() {
         ("main 6379", "", "peers-locked-out"),
         ("MAIN. 6379", "", "peers-locked-out"),
         ("main 7001", "", "wrong-primary"),
+        ("main 6379", "network_mode: host", "wrong-primary"),
+        ("shop-main-1 6379", "", "peers-locked-out"),
+        ("main.shop_default 6379", "", "peers-locked-out"),
+        ("main 6379", "networks: [other]", "wrong-primary"),
+        ("main 6379", "networks: [other, default]", "peers-locked-out"),
         ("host.docker.internal 7001", "", "peers-locked-out"),
         ("host.docker.internal 6379", "", ""),
         ("box 7001", "extra_hosts: ['box:host-gateway']", "peers-locked-out"),
@@ -249,5 +254,30 @@ fn a_finding_about_an_assumed_primary_is_a_warning() {
         let found = check_example(&[("a.conf", primary), replica]).diagnostics;
         let found: Vec<_> = found.iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect();
         assert_eq!(found, [("peers-locked-out", level)]);
+    }
+}
+
+#[test]
+fn only_a_headless_service_leads_to_ports_that_it_does_not_list() {
+    for (keys, port, expected) in [
+        ("", 6379, "wrong-primary"),
+        ("", 6400, "peers-locked-out"),
+        (", clusterIP: None", 6379, "peers-locked-out"),
+    ] {
+        let pod = |name: &str, args: &str| {
+            format!(
+                "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, labels: {{app: {name}}}}}\n\
+                 spec: {{containers: [{{name: kv, image: redis:7.4, args: [{args}]}}]}}\n"
+            )
+        };
+        let manifests = format!(
+            "apiVersion: v1\nkind: Service\nmetadata: {{name: db}}\n\
+             spec: {{selector: {{app: main}}, ports: [{{port: 6400, targetPort: 6379}}]{keys}}}\n{}{}",
+            pod("main", "--requirepass, a"),
+            pod("copy", &format!("--replicaof, db.default.svc, '{port}'"))
+        );
+        let found = check_example(&[("pods.yaml", &manifests)]).diagnostics;
+        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+        assert_eq!(rules, [expected], "{manifests}");
     }
 }

@@ -34,7 +34,7 @@ pub use self::notes::{Note, Severity};
 use self::original::Original;
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
-use super::existing::{stated_release, target_for_import};
+use super::existing::{check_stack, stated_release, target_for_import};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
@@ -67,6 +67,14 @@ impl ImportedSpec {
     pub fn severity(&self) -> Severity {
         self.notes.last().map_or(Severity::Warning, |note| note.severity)
     }
+
+    fn with_notes_on_top(mut self) -> Self {
+        let mut seen = BTreeSet::new();
+        self.notes.retain(|note| seen.insert(note.clone()));
+        self.notes.sort_by_key(|note| note.severity);
+        self.text = self.notes.iter().map(|note| format!("# {note}\n")).chain([self.text]).collect();
+        self
+    }
 }
 
 /// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`]. Containers keep their platform,
@@ -83,9 +91,12 @@ pub fn import(
     // Only a finished spec shows what its platforms cannot do. Each round moves more servers to hosts.
     let mut obstacles = Obstacles::new();
     loop {
-        let imported = generate(name, stack, ImportedSecrets::default(), Some(&obstacles), release, today)?;
+        let mut imported =
+            generate(name, stack, ImportedSecrets::default(), Some(&obstacles), release, today)?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
-            return Ok(imported);
+            let input = check_stack(stack, release, today);
+            imported.notes.extend(notes::only_in_input(&input, &imported.compiled));
+            return Ok(imported.with_notes_on_top());
         }
     }
 }
@@ -100,10 +111,10 @@ pub fn import_with_secrets(
     release: Option<Release>,
     today: Date,
 ) -> Result<ImportedSpec, ImportError> {
-    generate(name, stack, secrets, None, release, today)
+    generate(name, stack, secrets, None, release, today).map(ImportedSpec::with_notes_on_top)
 }
 
-/// `obstacles` has indexes in the stack. Without it, all servers are on hosts.
+/// `obstacles` has indexes in the stack. Without it, all servers are on hosts. The text has no notes yet.
 fn generate(
     name: &str,
     stack: &Stack,
@@ -192,13 +203,9 @@ fn generate(
     notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
-    let mut seen = BTreeSet::new();
-    notes.retain(|note| seen.insert(note.clone()));
-    notes.sort_by_key(|note| note.severity);
-    let text = notes.iter().map(|note| format!("# {note}\n")).chain([body]).collect();
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text, secrets, lines, notes, compiled, nodes, configs })
+    Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes, configs })
 }
 
 /// Finds out who connects to whom, and gives each primary the address that it is assumed to have.

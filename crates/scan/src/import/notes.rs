@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cachewright_diagnostic::{Level, Sources, Span, builtin};
+use cachewright_diagnostic::{Level, Sources, Span, Tag, builtin};
 use cachewright_lint::Compiled;
 use cachewright_model::peers::Resolver;
-use cachewright_model::runtime::NetworkMode;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};
 
@@ -103,6 +102,24 @@ pub(super) fn from_check(compiled: &Compiled) -> impl Iterator<Item = Note> {
     })
 }
 
+/// The errors and security findings of the input that the spec does not reproduce, such as a replica's wrong port. The
+/// running servers still have them. Invalid lines have their own notes.
+pub(super) fn only_in_input(input: &Compiled, spec: &Compiled) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for finding in input.diagnostics.iter().filter(|finding| finding.rule.is_lint()) {
+        let is_serious = finding.level == Level::Error || finding.rule.has_tag(Tag::Review);
+        if is_serious
+            && spec.diagnostics.iter().all(|other| other.rule != finding.rule)
+            && let Some(span) = finding.span()
+        {
+            let message =
+                format!("the input has {}, but the spec does not: {}", finding.rule.name, finding.title);
+            notes.push(Note::at(Severity::Warning, &input.sources, span, &message));
+        }
+    }
+    notes
+}
+
 fn severity(level: Level) -> Severity {
     if level == Level::Error { Severity::Error } else { Severity::Warning }
 }
@@ -190,12 +207,14 @@ pub(super) fn about_server(
     if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
         add(Severity::Warning, "everyone who can read the spec knows the new names in `rename-command`");
     }
-    let network = server.runtime.as_ref().and_then(|runtime| runtime.network);
-    if instances.len() > 1 && network.is_some_and(|network| network.value == NetworkMode::Host) {
-        add(
-            Severity::Warning,
-            "it uses the host network: make sure that its `address` is that of the machine",
-        );
+    if let Some(runtime) = &server.runtime {
+        // The limit of a container is kept: as its own, or as the memory of the host that stands for it.
+        if runtime.memory_limit.is_some() && !runtime.is_container() {
+            add(Severity::Warning, "the memory limit of its unit is left out: set `memory` of its host");
+        }
+        if runtime.open_files_limit.is_some() {
+            add(Severity::Warning, "its limit on open files is left out");
+        }
     }
     if let Some(note) = server.runtime.as_ref().and_then(|runtime| runtime.operator_users_note) {
         add(Severity::Warning, note);

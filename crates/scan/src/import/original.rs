@@ -40,13 +40,8 @@ type Line<'a> = (Span, Vec<&'a [u8]>);
 
 impl<'s> Original<'s> {
     pub(super) fn read(instance: &ImportedInstance<'_>, sources: &'s Sources) -> Self {
-        let kind = match instance.server.kind {
-            ConfigKind::Server | ConfigKind::Acl => NodeKind::Server,
-            ConfigKind::Sentinel => NodeKind::Sentinel,
-            ConfigKind::Memcached => NodeKind::Memcached,
-        };
         let mut original = Original {
-            config: ServerConfig::new(kind, instance.target),
+            config: ServerConfig::new(instance.endpoint.kind, instance.target),
             users: BTreeMap::new(),
             spans: BTreeMap::new(),
             withheld: BTreeMap::new(),
@@ -71,7 +66,7 @@ impl<'s> Original<'s> {
                 .filter(|span| !sources.line(*span).starts_with('#'))
                 .for_each(|span| original.reject(span));
         }
-        if kind != NodeKind::Memcached {
+        if instance.endpoint.kind != NodeKind::Memcached {
             original.config.users = original.effective_users(instance.server);
         }
         original

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 
-use cachewright_model::peers::{is_host, same_host};
+use cachewright_model::peers::{Network, is_host, same_host};
 use cachewright_model::spec::raw::RawValue;
 use cachewright_servers::value::format_size;
 
@@ -17,6 +17,8 @@ use crate::server::sanitize_name;
 pub(super) struct Hosts<'i, 's> {
     instances: &'i [ImportedInstance<'s>],
     by_name: BTreeMap<String, Host>,
+    /// The name of the machine of each Compose project that uses its network.
+    by_project: BTreeMap<usize, String>,
 }
 
 #[derive(Default)]
@@ -29,7 +31,7 @@ struct Host {
 
 impl<'i, 's> Hosts<'i, 's> {
     pub(super) fn new(instances: &'i [ImportedInstance<'s>]) -> Self {
-        Hosts { instances, by_name: BTreeMap::new() }
+        Hosts { instances, by_name: BTreeMap::new(), by_project: BTreeMap::new() }
     }
 
     /// Returns the name of the host with this address. `fallback` names it if the address is not a host name.
@@ -70,6 +72,11 @@ impl<'i, 's> Hosts<'i, 's> {
     }
 
     fn add_server(&mut self, instance: &ImportedInstance<'_>) -> String {
+        // Containers on the host's network are on one machine, unless Swarm spreads them.
+        let is_spread = instance.server.runtime.iter().any(|runtime| runtime.replicas.is_some());
+        if instance.endpoint.network == Network::DockerHost && !is_spread {
+            return self.add_docker_host(instance.endpoint.project);
+        }
         let name = match &instance.address {
             Some(address) => self.add(address, &deployment_name(instance.server, "cache-1")),
             None => self.add_by_path(instance),
@@ -81,6 +88,25 @@ impl<'i, 's> Hosts<'i, 's> {
             _ => None,
         };
         self.by_name.entry(name.clone()).or_default().memory_limits.push(limit);
+        name
+    }
+
+    /// The machine of a Compose project. Its address is only known if a server was assumed to have it.
+    fn add_docker_host(&mut self, project: usize) -> String {
+        const NAME: &str = "docker-host";
+        if let Some(name) = self.by_project.get(&project) {
+            return name.clone();
+        }
+        let assumed = self.instances.iter().find_map(|other| {
+            let (endpoint, address) = (&other.endpoint, other.address.as_deref()?);
+            let is_here = endpoint.project == project && endpoint.network == Network::DockerHost;
+            (is_here && !endpoint.has_address(address)).then_some(address)
+        });
+        let name = match assumed {
+            Some(address) => self.add(address, NAME),
+            None => self.add_placeholder(NAME),
+        };
+        self.by_project.insert(project, name.clone());
         name
     }
 

@@ -14,8 +14,6 @@ use super::{args_span, source_span};
 
 #[derive(Debug, Default)]
 pub(super) struct MonitoredPrimary {
-    /// Its address and port.
-    pub primary: Option<(Spanned<String>, u16)>,
     /// How many sentinels must agree that it is down.
     pub quorum: Option<Spanned<i64>>,
     /// The replicas that Sentinel found.
@@ -48,10 +46,11 @@ pub(super) fn read_sentinel(
             continue;
         }
         match (name.as_str(), monitored, words.as_slice()) {
-            ("monitor", Some(monitored), [host, port, quorum]) => {
-                let span = |arg: usize| source_span(*source, args[arg].span);
-                monitored.primary = port.parse().ok().map(|port| (Spanned::new(host.clone(), span(0)), port));
-                monitored.quorum = quorum.parse().ok().map(|quorum| Spanned::new(quorum, span(2)));
+            ("monitor", Some(monitored), [_host, _port, quorum]) => {
+                monitored.quorum = quorum
+                    .parse()
+                    .ok()
+                    .map(|quorum| Spanned::new(quorum, source_span(*source, args[2].span)));
             }
             ("known-replica" | "known-slave", Some(monitored), [host, port]) => {
                 monitored.replicas.extend(port.parse().ok().map(|port| (host.clone(), port)));

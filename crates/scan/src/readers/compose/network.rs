@@ -49,6 +49,7 @@ pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Co
     let mode = owner.definition["network_mode"].text().and_then(network_mode);
     container.runtime.network = mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
     container.addresses = addresses(owner, links);
+    container.runtime.networks = networks(&owner.definition);
     container.runtime.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
     // Docker ignores `ports` on the host's network.
     if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
@@ -76,6 +77,18 @@ fn addresses(Service { name, definition, .. }: &Service, links: &Links<'_>) -> V
     let aliases = links.aliases.get(name.as_str()).into_iter().flatten().copied();
     let mut seen = BTreeSet::new();
     known.chain(aliases).filter(|address| seen.insert(*address)).map(str::to_owned).collect()
+}
+
+/// Empty if they are unknown.
+fn networks(definition: &Yaml) -> Vec<String> {
+    if !definition["network_mode"].is_null() {
+        return Vec::new();
+    }
+    if definition["networks"].is_null() {
+        return vec!["default".to_owned()];
+    }
+    let names = definition["networks"].entries().iter().map(|(name, _)| name.known().map(str::to_owned));
+    names.collect::<Option<_>>().unwrap_or_default()
 }
 
 /// Reads a mapping, or a list of `NAME:ADDRESS` or `NAME=ADDRESS`.

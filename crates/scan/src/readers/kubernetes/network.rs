@@ -3,12 +3,15 @@
 use std::net::IpAddr;
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort};
+use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, ServiceAddress};
 
 use super::manifests::Resource;
 use super::pod::{Pod, expanded_size};
 use super::runtime::number;
 use crate::yaml::Yaml;
+
+/// Bounds the work for each pod. No cache has as many.
+const MAX_SERVICE_PORTS: usize = 16;
 
 impl<'a> Pod<'a> {
     /// The Services that select this pod, those with the narrowest selector first.
@@ -53,6 +56,25 @@ impl<'a> Pod<'a> {
             return Some(Spanned::new(NetworkMode::Host, host.span));
         }
         self.long_running_containers().nth(1).map(|other| Spanned::new(NetworkMode::Shared, other.span))
+    }
+
+    /// Leaves out the headless Services, and those with a port that cannot be read.
+    pub(super) fn service_addresses(&self, container: &Yaml, services: &[&Resource]) -> Vec<ServiceAddress> {
+        let forwarded = |entry: &Yaml| {
+            let target = if entry["targetPort"].is_null() { &entry["port"] } else { &entry["targetPort"] };
+            Some((number(&entry["port"])?, container_port(target, container)?))
+        };
+        let address = |service: &&Resource| {
+            let entries = service.spec()["ports"].items();
+            if service.spec()["clusterIP"].as_str() == Some("None")
+                || !(1..=MAX_SERVICE_PORTS).contains(&entries.len())
+            {
+                return None;
+            }
+            let ports = entries.iter().map(forwarded).collect::<Option<_>>()?;
+            Some(ServiceAddress { names: dns_names(service.name.as_str(), self.workload).into(), ports })
+        };
+        services.iter().filter_map(address).collect()
     }
 
     pub(super) fn published_ports(&self, container: &Yaml, services: &[&Resource]) -> Vec<PublishedPort> {

@@ -115,6 +115,7 @@ impl<'a> Pod<'a> {
             container.is_likely_client = is_likely_client(yaml, !servers.is_empty());
             container.addresses = self.addresses(&services);
             container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
+            container.runtime.services = self.service_addresses(yaml, &services);
             container.runtime.ports = self.published_ports(yaml, &services);
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);
