@@ -52,6 +52,18 @@ pub(super) fn default_user(deployment: &Deployment) -> Option<&User> {
     deployment.users.iter().find(|user| user.name.value == DEFAULT_USER)
 }
 
+/// How to make clients log in to a server with its own files. `requirepass` does nothing if the default user has rules.
+pub(super) fn password_step(deployment: &Deployment) -> &'static str {
+    let nopass = default_user(deployment)
+        .and_then(|user| user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass));
+    // A rule that is implied, and not written, has an empty span.
+    if nopass.is_some_and(|rule| rule.span.start < rule.span.end) {
+        "replace `nopass` in the rules of `default` with `>PASSWORD`"
+    } else {
+        "set `requirepass`"
+    }
+}
+
 pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentication {
     if let Some(user) = default_user(deployment) {
         if is_passwordless(deployment, user) {

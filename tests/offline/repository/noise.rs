@@ -20,6 +20,15 @@ fn fragments_are_checked_but_are_not_servers() {
 }
 
 #[test]
+fn protected_mode_is_only_unknown_in_a_file_that_may_be_for_an_image() {
+    let check = |text| Repository::new(&[("redis.conf", text)]).run("check").out;
+    let specific = check("bind 10.0.0.1\nuser default on nopass ~* +@all\n");
+    assert!(specific.contains("[clients-locked-out]") && specific.contains("replace `nopass`"), "{specific}");
+    let wildcard = check("bind 0.0.0.0\n");
+    assert!(wildcard.contains("no findings") && wildcard.contains("unknown: protected-mode"), "{wildcard}");
+}
+
+#[test]
 fn only_warnings_are_shortened_when_they_repeat() {
     let files = ["a/redis.conf", "b/redis.conf", "c/redis.conf", "d/redis.conf"];
     let out = Repository::new(&files.map(|name| (name, "tcp-keepalive 0\nhz many\n"))).run("check").out;

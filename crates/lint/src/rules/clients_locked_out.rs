@@ -6,7 +6,9 @@ use cachewright_model::{Deployment, Model, Node, Origin, Topology};
 
 use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out;
-use crate::access::{Reachability, has_invalid_auth_settings, node_reachability, refuses_other_hosts};
+use crate::access::{
+    Reachability, has_invalid_auth_settings, node_reachability, password_step, refuses_other_hosts,
+};
 use crate::rule;
 use crate::runtime::HostedServer;
 
@@ -57,7 +59,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let span = explicit_span.unwrap_or(name.span);
     let diagnostic = Diagnostic::new(RULE, span, title)
         .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
-        .help_for_files("set `requirepass`, and give the password to the clients")
+        .help_for_files(format!("{}, and give the password to the clients", password_step(deployment)))
         .help_for_spec(help)
         // A plain redis.conf does not show who can reach the host, so this could open its server to anyone.
         .help_for_spec(

@@ -47,7 +47,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     if inherits_password || has_same_secret || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
-    let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
+    let title = format!("`requirepass` of `{name}` has no effect: the default user has its own ACL rules");
     let (label, help) = if user.derived_from.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `passwords`")
     } else if !deployment.declares_users() {
@@ -66,7 +66,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
             .related(user.name.span, label)
             .help_for_spec(help)
             .help_for_files("give the user `default` this password in its ACL rules, then remove this line")
-            .note("a server with an ACL file takes the default user's password from that file")
+            .note("the rules of the default user, in an ACL file or a `user` line, replace this password")
             .owned_by(name),
     )
 }

@@ -8,7 +8,7 @@ use cachewright_model::{Deployment, Model, Node};
 use super::ignored_variable::{ignored_password, password_help};
 use crate::access::{
     Authentication, Reachability, authentication, default_user, has_invalid_auth_settings, is_harmless,
-    node_reachability, protected_mode_applies, requires_client_certificate,
+    node_reachability, password_step, protected_mode_applies, requires_client_certificate,
 };
 use crate::memcached::MemcachedServer;
 use crate::rule;
@@ -78,7 +78,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
         .help_for_spec(auth_help(deployment))
-        .help_for_files("set `requirepass`, or let it listen only where trusted clients are (`bind`)")
+        .help_for_files(format!(
+            "{}, or let it listen only where trusted clients are (`bind`)",
+            password_step(deployment)
+        ))
         .note(note);
     if reach == Reachability::Internet {
         diagnostic.level = Level::Error;

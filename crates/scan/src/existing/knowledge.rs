@@ -3,6 +3,7 @@
 use cachewright_diagnostic::Fact;
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Knowledge, UnknownScope};
+use cachewright_servers::text::conf::Arg;
 
 use super::release::{Certainty, ReleaseChoice};
 use super::server::ServerCheck;
@@ -31,7 +32,7 @@ impl ServerCheck<'_> {
                 server.kind == ConfigKind::Server && (is_stated || has_line("acl-pubsub-default")),
                 self.is_unknown("acl-pubsub-default"),
             ),
-            (Fact::ProtectedMode, !server.may_be_outdated || has_line("protected-mode"), is_hidden),
+            (Fact::ProtectedMode, true, is_hidden || self.may_be_for_an_image()),
             (Fact::Version, is_stated || is_current, false),
             // Only an image tag counts: `--version` may mean a distribution's package.
             (Fact::Release, server.release.is_some(), false),
@@ -53,5 +54,17 @@ impl ServerCheck<'_> {
             knowledge.substituted_release = server.release.map(|tag| tag.value);
         }
         knowledge
+    }
+
+    /// Whether a file that a directory walk found lets everyone in with an image's default, and no one with a package's.
+    fn may_be_for_an_image(&self) -> bool {
+        let server = self.server;
+        let is_wildcard =
+            |address: &Arg| matches!(address.value.as_slice(), b"0.0.0.0" | b"*" | b"::" | b"::*");
+        server.may_be_outdated
+            && server.kind == ConfigKind::Server
+            && server.last_line(&["bind"]).is_some_and(|(_, line)| line.args.iter().any(is_wildcard))
+            && server.last_line(&["protected-mode"]).is_none()
+            && (server.last_line(&["requirepass"]).is_none() || server.declares_default_user())
     }
 }

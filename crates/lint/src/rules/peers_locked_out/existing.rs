@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::Model;
 use cachewright_model::peers::{Link, LinkKind, Peer, PeerCredentials};
 use cachewright_model::users::DEFAULT_USER;
@@ -19,15 +19,12 @@ pub(super) fn check(model: &Model, diagnostics: &mut Diagnostics) {
     links.sort_by_key(|link| (link.address.is_none(), matches!(link.kind, LinkKind::FutureReplication)));
     let mut reported = BTreeSet::new();
     for link in &links {
-        let Some(mut diagnostic) =
+        let Some(diagnostic) =
             check_tls(link).or_else(|| check_protected_mode(link)).or_else(|| check_password(link))
         else {
             continue;
         };
-        // This link only exists after a failover.
-        if matches!(link.kind, LinkKind::FutureReplication) {
-            diagnostic.level = Level::Warning;
-        }
+
         if reported.insert(diagnostic.span()) {
             diagnostics.push(diagnostic);
         }
