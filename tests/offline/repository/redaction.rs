@@ -121,6 +121,7 @@ fn a_finding_about_a_hidden_value_keeps_its_advice() {
         ("--user $A on nopass +@all ~*", "app", "help: remove `nopass` and add `>PASSWORD`"),
         ("--requirepas $A", "hunter2", "did you mean `requirepass`?"),
         ("redis-server $A", "--zqx 1 --maxmemroy 1gb", "did you mean `maxmemory`?"),
+        ("--requirepass=$A", "hunter2", "does not accept `=` between a name and its value"),
         ("--save $A", "often", "seconds (1 or more)"),
         ("--dbfilename $A --nonsense 1", "redis", "Redis has no directive `nonsense`"),
     ] {

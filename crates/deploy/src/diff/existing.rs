@@ -80,8 +80,10 @@ fn adapt(change: &mut Change, old: &ImportedServer<'_>, new: &ImportedServer<'_>
     if change.is_setting("appendonly") && new.config.boolean("appendonly") == Some(true) {
         change.note = Some(ENABLE_AOF_FIRST.to_owned());
     }
-    let is_user = matches!(change.subject, Subject::User(_));
-    let is_hidden = is_user && (old.has_confidential_users() || new.has_confidential_users());
+    let is_hidden = match &change.subject {
+        Subject::User(name) => old.has_confidential_user(name) || new.has_confidential_user(name),
+        _ => false,
+    };
     if is_hidden {
         (change.live, change.wanted) = (ComparedValue::Unknown, ComparedValue::Unknown);
         (change.access, change.note) = (None, None);
@@ -153,8 +155,8 @@ impl ImportedServer<'_> {
         spans
     }
 
-    fn has_confidential_users(&self) -> bool {
-        self.server.has_confidential_users(self.sources())
+    fn has_confidential_user(&self, name: &str) -> bool {
+        self.server.has_confidential_user(name, self.sources())
     }
 
     /// Whether the command line sets it, rather than a file.

@@ -72,15 +72,24 @@ impl ExistingServer {
         !self.is_public(name) && config_sources(self).into_iter().any(has_name)
     }
 
-    /// Whether the name or a rule of a user is confidential. Passwords do not count: they are never shown anyway.
-    pub fn has_confidential_users(&self, sources: &Sources) -> bool {
+    /// Whether the name or a rule of this user is confidential. Passwords do not count: they are never shown anyway.
+    pub fn has_confidential_user(&self, name: &str, sources: &Sources) -> bool {
+        let declares_user = |line: &str| {
+            let mut words = line.split_whitespace().map(|word| word.trim_matches(['"', '\'']));
+            let is_user = words.next().is_some_and(|first| first.eq_ignore_ascii_case("user"));
+            // A name with escapes is not written as it is read.
+            is_user
+                && words.next().is_some_and(|written| {
+                    written == name.trim_matches(['"', '\'']) || written.contains('\\')
+                })
+        };
         config_sources(self).into_iter().any(|id| {
             let text = sources.mapped_source(id);
             pieces(&text, self.kind).into_iter().any(|piece| {
                 let span = Sources::span(id, piece.range.clone());
                 piece.context != Context::Kept
                     && text.slice(piece.range).has(Provenance::Confidential)
-                    && sources.line(span).trim_start().to_ascii_lowercase().starts_with("user")
+                    && declares_user(sources.line(span))
             })
         })
     }
@@ -118,6 +127,7 @@ mod tests {
             ("--replicaof $A 6379", "kv", "replicaof kv 6379"),
             ("--dir /data/$A --logfile $A", "hunter2", "dir /data/HIDDEN1; logfile HIDDEN1"),
             ("--hz $A", "x7$Kq!2@mZ", "hz HIDDEN1"),
+            ("--requirepass=$A", "1234", "requirepass=HIDDEN1"),
             ("--requirepas $A", "1234", "requirepas HIDDEN1"),
             ("--user $A", "bob on %R~bob:* +@read", "user HIDDEN1 on %R~HIDDEN2 +@read"),
             ("redis-server $A", "--maxmemroy 1gb --hunter2 1", "maxmemroy 1gb; HIDDEN1 1"),

@@ -84,7 +84,18 @@ pub(super) fn pieces(text: &MappedText, kind: ConfigKind) -> Vec<Piece> {
             ConfLineKind::Directive(line) => {
                 let (setting, punctuation) =
                     (line.setting_name(), if line.has_name("user") { ACL } else { CONF });
-                add(line.name.span.range(), Context::Name, CONF);
+                // `name=value` is a common mistake, with a message of its own.
+                let word = line.name.span.range();
+                let end = known[word.clone()].find('=').map_or(word.end, |length| word.start + length);
+                add(word.start..end, Context::Name, CONF);
+                if end < word.end {
+                    let is_sensitive = may_hold_secret(&setting);
+                    add(
+                        end + 1..word.end,
+                        if is_sensitive { Context::Sensitive } else { Context::Text },
+                        CONF,
+                    );
+                }
                 for (index, arg) in line.args.iter().enumerate() {
                     add(arg.span.range(), argument_context(line, &setting, index), punctuation);
                 }
