@@ -62,6 +62,10 @@ impl ServerConfig {
         if self.kind == NodeKind::Sentinel && directive.name == "port" {
             return ConfigValue::Known(Value::Integer(SENTINEL_PORT));
         }
+        // `initSentinelConfig` in sentinel.c turns it off.
+        if self.kind == NodeKind::Sentinel && directive.name == "protected-mode" {
+            return ConfigValue::Known(Value::Bool(false));
+        }
         match Defaults::for_versions(self.target, self.target.versions).get(directive) {
             Some(value) if directive.secret => self.typed(key, vec![value.clone()]),
             Some(value) => ConfigValue::Known(value.clone()),

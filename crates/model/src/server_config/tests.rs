@@ -33,6 +33,14 @@ fn certain_differences(old: &ServerConfig, new: &ServerConfig) -> Vec<String> {
     settings.map(|difference| difference.key.to_string()).collect()
 }
 
+#[test]
+fn a_sentinel_starts_without_protected_mode() {
+    let unset = ServerConfig::new(NodeKind::Sentinel, target(Engine::Redis, "7.4.2"));
+    let mut off = unset.clone();
+    off.set_printed("protected-mode", b"no", ValueOrigin::Written(None));
+    assert!(certain_differences(&unset, &off).is_empty());
+}
+
 /// In every minor version, every default in the catalog is a valid value, and only that of `dir` is not known.
 #[test]
 fn every_reported_default_is_known() {
