@@ -72,6 +72,18 @@ fn a_replicated_set_with_sentinels_is_imported() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn a_primary_with_two_names_is_one_server() {
+    let servers = replicated(Servers::get(Engine::Redis, "7.0"), 2, &[]);
+    servers.replicas[0].command(&["REPLICAOF", "localhost", &servers.primary.port().to_string()]);
+    wait_for_replica(&servers.replicas[0]);
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("shop.toml"), import("redis", &servers.primary)).unwrap();
+    let plan = run_cli(dir.path(), &["plan", "shop.toml", "--no-ssh"]);
+    assert_eq!(String::from_utf8_lossy(&plan.stdout), "nothing to do\n");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_is_imported() {
     let server = Servers::get(Engine::Valkey, "9");
     let nodes = cluster_nodes(server, 3, &[]);
@@ -116,6 +128,7 @@ fn a_cluster_keeps_its_dead_nodes() {
     wait::until("all know the roles", || {
         nodes.iter().all(|node| node.command_text(&["CLUSTER", "NODES"]).matches("slave").count() == 3)
     });
+    import("redis", &nodes[0]);
     let dead = [nodes[5].port()];
     nodes[5].crash();
     let spec = import_sick(&nodes[0], &dead);

@@ -319,7 +319,16 @@ impl<'a> Fleet<'a> {
                 let server = self
                     .read_undeclared(server)
                     .map_err(|error| Error::unreachable("a removed host", &error))?;
-                self.observed.push(server);
+                // It may be another name of a server that we have. As a member, it would be a second primary.
+                if self
+                    .observed
+                    .iter()
+                    .any(|known| known.group == server.group && known.is_same_process(&server))
+                {
+                    self.connections.remove(&(server.group, server.name));
+                } else {
+                    self.observed.push(server);
+                }
             }
         }
         Ok(())

@@ -4,11 +4,12 @@ use std::collections::{BTreeSet, VecDeque};
 
 use cachewright_diagnostic::{Diagnostic, Location, builtin};
 use cachewright_live::{
-    Address, ConnectOptions, Credentials, Error, NodeState, Protocol, RequestError, Timeouts, TlsClient,
-    detect_and_observe, discover_sentinels, reported_peers,
+    Address, ConnectOptions, Credentials, Error, NodeState, Observed, ObservedSet, Protocol, RequestError,
+    Role, SetMember, Timeouts, TlsClient, detect_and_observe, discover_sentinels, reported_peers,
 };
+use cachewright_model::peers::KnownAddresses;
 
-use crate::{Stack, server_from_state};
+use crate::{ExistingServer, Stack, server_from_state};
 
 /// Enough for the largest supported cluster, which has a thousand nodes.
 const MAX_SERVERS: usize = 1024;
@@ -115,6 +116,38 @@ impl LiveImport<'_> {
                 }
             }
         }
+        add_names_of_primaries(&mut stack.servers);
         summary
+    }
+}
+
+/// A replica may know its primary under another name than the one that we read it at. Both then belong to that server.
+fn add_names_of_primaries(servers: &mut [ExistingServer]) {
+    let mut set = ObservedSet::default();
+    for (index, server) in servers.iter().enumerate() {
+        let Some(live) = &server.live else { continue };
+        let addresses = KnownAddresses { hosts: server.addresses.clone(), ports: vec![live.port] };
+        let observed = Some(&live.observed);
+        set.members.push(SetMember {
+            name: index.to_string(),
+            addresses,
+            observed,
+            is_initial_primary: false,
+        });
+    }
+    let mut names: Vec<(usize, String)> = Vec::new();
+    for replica in &set.members {
+        if let Some(upstream) = replica.observed.and_then(Observed::upstream)
+            && let Some(Role::Replica { primary: Some(name), .. }) = set.role(&replica.name)
+            && set.member(&name).is_some_and(|primary| primary.addresses.ports.contains(&upstream.port))
+            && let Ok(index) = name.parse()
+        {
+            names.push((index, upstream.host.clone()));
+        }
+    }
+    for (index, host) in names {
+        if !servers[index].addresses.contains(&host) {
+            servers[index].addresses.push(host);
+        }
     }
 }

@@ -32,7 +32,7 @@ pub fn server_from_state(
 ) -> Result<ExistingServer, LiveImportError> {
     let (kind, identity, text) = match state {
         NodeState::Server(state) => {
-            (ConfigKind::Server, &state.identity, server_conf(address, &state.config))
+            (ConfigKind::Server, &state.identity, server_conf(address, &state.config, &state.observed))
         }
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
         NodeState::Memcached(state) => {
@@ -49,7 +49,7 @@ pub fn server_from_state(
     let observed = state.observed().cloned().unwrap_or_default();
     server.unknowns.extend(refused_commands(state, server.declaration.span));
     server.addresses.push(address.host.clone());
-    server.live = Some(LiveServerInfo { target: identity.target(), observed });
+    server.live = Some(LiveServerInfo { target: identity.target(), port: address.port, observed });
     Ok(server)
 }
 
@@ -98,6 +98,8 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
 #[derive(Debug, Clone)]
 pub struct LiveServerInfo {
     pub target: Target,
+    /// The one that it was read at.
+    pub port: u16,
     pub observed: Observed,
 }
 
@@ -132,7 +134,7 @@ fn lines(entry: &ConfigEntry) -> Vec<Vec<Vec<u8>>> {
     }
 }
 
-fn server_conf(address: &Address, config: &ServerConfig) -> String {
+fn server_conf(address: &Address, config: &ServerConfig, observed: &Observed) -> String {
     let mut text =
         if config.value("port").is_some() { String::new() } else { format!("port {}\n", address.port) };
     for (key, entry) in config.entries() {
@@ -140,6 +142,10 @@ fn server_conf(address: &Address, config: &ServerConfig) -> String {
         let Some(facts) = directive.at(config.target.versions.last) else { continue };
         // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
         if facts.name == "aclfile" || facts.kind == ValueKind::Special(SpecialSyntax::NotInFiles) {
+            continue;
+        }
+        // A cluster node shows its role here, but has no such line. Its role comes from `CLUSTER NODES`.
+        if facts.name == "replicaof" && observed.is_cluster_enabled {
             continue;
         }
         // Keep defaults of settings that the spec derives: the derived value may differ from the default.

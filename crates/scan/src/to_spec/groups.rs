@@ -71,6 +71,9 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>], resolver: &Resol
     });
     let mut taken = BTreeSet::new();
     for group in &mut groups {
+        if group.topology != TopologyKind::Cluster && group.unimported_primary.is_none() {
+            sort_by_port(instances, &mut group.members);
+        }
         group.name =
             unique_name(&name_on(group.platform(instances), &group.name), |name| taken.contains(name));
         taken.insert(group.name.clone());
@@ -91,7 +94,22 @@ pub(super) fn group_sentinels(instances: &[ImportedInstance<'_>], groups: &[Serv
     };
     let idle = (0..instances.len()).filter(is_idle).collect();
     sets.push(idle);
-    sets.into_iter().filter(|set| !set.is_empty()).map(Vec::from_iter).collect()
+    let mut sets: Vec<Vec<usize>> =
+        sets.into_iter().filter(|set| !set.is_empty()).map(Vec::from_iter).collect();
+    for set in &mut sets {
+        sort_by_port(instances, set);
+    }
+    sets
+}
+
+/// A spec names the nodes of one host after ports that count up from the first. Running servers are found in any
+/// order, which would give them each other's names.
+fn sort_by_port(instances: &[ImportedInstance<'_>], members: &mut [usize]) {
+    if let Some(first) = members.first().map(|index| &instances[*index])
+        && first.server.live.is_some()
+    {
+        members.sort_by_key(|index| instances[*index].port.wrapping_sub(first.port));
+    }
 }
 
 /// `members` are the servers of `set` that are not in a cluster.

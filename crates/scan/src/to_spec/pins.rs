@@ -13,7 +13,7 @@ use super::instance::ImportedInstance;
 /// The layout of a running cluster.
 pub(super) struct ObservedLayout {
     pub(super) shards: usize,
-    /// Of the largest shard.
+    /// For each shard, rounded up.
     pub(super) replicas: usize,
     pub(super) pins: RawTable,
     /// The hosts of the nodes that only the others report.
@@ -62,24 +62,32 @@ pub(super) fn observed_layout(
 
     let shard_of =
         |node: &ClusterNode| primaries.iter().position(|primary| primary.id == node.shard_primary_id());
-    let mut sizes = vec![0_usize; primaries.len()];
-    for shard in nodes.iter().filter_map(|(node, ..)| shard_of(node)) {
-        sizes[shard] += 1;
+    // In a spec, all shards have the same size. Each starts with its primary here.
+    let size = nodes.len().div_ceil(primaries.len());
+    let mut sizes = vec![1_usize; primaries.len()];
+    let mut placed = Vec::new();
+    for (node, ..) in &nodes {
+        let shard = shard_of(node).filter(|shard| has_slots(node) || sizes[*shard] < size);
+        if let Some(shard) = shard
+            && !has_slots(node)
+        {
+            sizes[shard] += 1;
+        }
+        placed.push(shard);
     }
     let mut pins = RawTable::default();
-    for (node, host, port) in nodes {
-        // After a failover, a dead primary is listed without slots or shard. It has left a gap in the smallest one.
-        let shard = match shard_of(node) {
-            Some(shard) => shard,
-            None => {
-                let smallest = (0..sizes.len()).min_by_key(|shard| sizes[*shard])?;
-                sizes[smallest] += 1;
-                let number = smallest + 1;
-                assumptions.push(format!(
-                    "`{name}/{host}-{port}` has no slots: the spec makes it a replica in shard {number}"
-                ));
-                smallest
-            }
+    for ((node, host, port), shard) in nodes.into_iter().zip(placed) {
+        // This one has no shard, like a dead primary after a failover, or it has migrated to a full one.
+        let shard = if let Some(shard) = shard {
+            shard
+        } else {
+            let smallest = (0..sizes.len()).min_by_key(|shard| sizes[*shard])?;
+            sizes[smallest] += 1;
+            assumptions.push(format!(
+                "the shards of a spec have the same size, so `{name}/{host}-{port}` becomes a replica in shard {}",
+                smallest + 1
+            ));
+            smallest
         };
         let mut pin = pin(&host, port, shard + 1, has_slots(node));
         if has_slots(node) {
@@ -87,13 +95,12 @@ pub(super) fn observed_layout(
         }
         pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
-    let largest = *sizes.iter().max()?;
-    if sizes.iter().any(|size| *size < largest) {
+    if sizes.iter().any(|own| *own < size) {
         assumptions.push(format!(
             "the shards of `{name}` differ in size: the spec adds replicas to the smaller ones"
         ));
     }
-    Some(ObservedLayout { shards: primaries.len(), replicas: largest - 1, pins, more_hosts, assumptions })
+    Some(ObservedLayout { shards: primaries.len(), replicas: size - 1, pins, more_hosts, assumptions })
 }
 
 /// A pin for each node of a cluster, primaries first.

@@ -97,6 +97,12 @@ impl<'m> ObservedNode<'m> {
         if let NodeState::Server(server) = &self.state { Some(server) } else { None }
     }
 
+    /// False unless both have answered.
+    pub(crate) fn is_same_process(&self, other: &ObservedNode<'_>) -> bool {
+        let both = self.state.observed().zip(other.state.observed());
+        both.is_some_and(|(own, other)| own.run_id.is_some() && own.run_id == other.run_id)
+    }
+
     pub(crate) fn config_file(&self) -> Option<&str> {
         self.state.observed()?.config_file.as_deref()
     }
