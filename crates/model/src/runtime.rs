@@ -1,6 +1,7 @@
 //! The container or unit around an existing server. The readers of `cachewright-scan` fill it in, and rules compare
 //! it with the server's settings.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{MappedText, Span, Spanned};
@@ -81,6 +82,8 @@ pub struct Runtime {
     pub missing_dirs: Vec<(&'static str, PathBuf)>,
     /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
     pub declares_default_user: bool,
+    /// A hash of the value of each key that no other field covers, such as `user`. Only comparable within one run.
+    pub other_keys: BTreeMap<String, Spanned<u64>>,
 }
 
 impl Runtime {

@@ -313,6 +313,19 @@ const HAZARDS: &[RiskyChange] = &[
                   about to stop the server",
     },
     RiskyChange {
+        settings: &["replicaof"],
+        is_safe: |_, new| new.known() == Some(&Value::ReplicaOf(None)),
+        kind: Some(Risk::DataLoss),
+        warning: "the server and its replicas drop their data for a copy of the new primary's; make sure that this has \
+                  all of it",
+    },
+    RiskyChange {
+        settings: &["replicaof"],
+        is_safe: never_safe,
+        kind: None,
+        warning: "the server stops following its primary, and both accept writes; make sure that clients use only one",
+    },
+    RiskyChange {
         settings: &["rdb-del-sync-files"],
         is_safe: changes_to_no,
         kind: Some(Risk::DataLoss),

@@ -103,7 +103,7 @@ pub(crate) fn describe(change: &Change) -> String {
         (Subject::Server, ..) => format!("renamed from {old}"),
         (_, ComparedValue::Unknown, ComparedValue::Unknown) => "changed (values not shown)".to_owned(),
         (Subject::Data | Subject::Replacement, ..)
-        | (Subject::File(_), ComparedValue::Unknown, _)
+        | (Subject::File(_) | Subject::Runtime(_), ComparedValue::Unknown, _)
         | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
         (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
         (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),

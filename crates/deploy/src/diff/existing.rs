@@ -8,7 +8,7 @@ use cachewright_model::runtime::Runtime;
 use cachewright_model::{AnyNode, Checked, Model, ServerConfig};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 
-use super::runtime::RuntimePart;
+use super::runtime::{RuntimePart, other_keys_change};
 use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::wording::HIDDEN_NAME;
@@ -66,6 +66,7 @@ fn server_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>) -> Vec<Cha
             .into_iter()
             .filter(|part| !(has_new_version && matches!(part, RuntimePart::Image)));
         changes.extend(parts.filter_map(|part| part.change(old, new)));
+        changes.extend(other_keys_change(old.0, new.0));
     }
     servers.sort(&mut changes);
     changes
@@ -128,6 +129,11 @@ impl ImportedSide {
     fn server<'m>(&'m self, node: &AnyNode<'m>) -> Option<ImportedServer<'m>> {
         let index = self.nodes.get(&node.name())?;
         let (server, config) = (self.stack.servers.get(*index)?, self.configs.get(index)?);
+        // One that is scaled to zero does not run.
+        if server.runtime.as_ref().and_then(|runtime| runtime.replicas).is_some_and(|count| count.value == 0)
+        {
+            return None;
+        }
         Some(ImportedServer { side: self, server, config, node: *node })
     }
 }
@@ -174,7 +180,9 @@ impl ImportedServer<'_> {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
             subject @ Subject::Runtime(_) => {
                 let part = RuntimePart::ALL.into_iter().find(|part| part.subject() == *subject);
-                part.zip(self.runtime()).and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
+                part.zip(self.runtime())
+                    .and_then(|(part, runtime)| Some(part.values(runtime).pop()?.span))
+                    .or(change.span)
             }
             Subject::User(name) => self.user_spans(name).pop(),
             Subject::Setting(_) | Subject::Watch(_) | Subject::Module(_) => change.span,

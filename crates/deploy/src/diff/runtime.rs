@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{MappedText, Sources, Span, Spanned};
-use cachewright_model::runtime::{NetworkMode, Runtime, Storage};
+use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, Storage};
 
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
 const DATA_MOVES: &str =
     "the server starts empty unless its data is in the new place: stop it, and copy the files";
 const PASSWORD_MAY_CHANGE: &str = "if this changes a password, make sure that all clients have the new one";
+const WIDER_REACH: &str = "more clients can reach the server; check who can, and that it needs a password";
+const LOST_PORT: &str =
+    "clients that use the old port or address can no longer connect; see who is connected";
 
 #[derive(Clone, Copy, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
@@ -62,6 +65,11 @@ impl RuntimePart {
         Some(match self {
             Self::Volumes => change.risky(Risk::DataLoss, DATA_MOVES),
             Self::Secrets => change.risky(Risk::Lockout, PASSWORD_MAY_CHANGE),
+            Self::Ports | Self::Network if reach(new.0) > reach(old.0) => {
+                change.risky(Risk::Exposure, WIDER_REACH)
+            }
+            Self::Ports if loses_port(old.0, new.0) => change.risky(Risk::Lockout, LOST_PORT),
+            Self::Network if reach(new.0) < reach(old.0) => change.risky(Risk::Lockout, LOST_PORT),
             _ => change,
         })
     }
@@ -124,4 +132,37 @@ impl RuntimePart {
         let texts: Vec<String> = spans.into_iter().map(one_line).collect();
         if texts.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(texts.join(", ")) }
     }
+}
+
+/// The widest group of clients that can reach a container from outside. `None` if it publishes nothing.
+fn reach(runtime: &Runtime) -> Option<PortScope> {
+    let is_on_host = runtime.network.is_some_and(|network| network.value == NetworkMode::Host);
+    runtime.ports.iter().map(|port| port.scope).chain(is_on_host.then_some(PortScope::AllInterfaces)).max()
+}
+
+/// Whether a port is no longer published, or only to fewer clients.
+fn loses_port(old: &Runtime, new: &Runtime) -> bool {
+    let is_kept = |old: &PublishedPort| {
+        new.ports
+            .iter()
+            .any(|new| (new.published, new.is_udp) == (old.published, old.is_udp) && new.scope >= old.scope)
+    };
+    !old.ports.iter().all(is_kept)
+}
+
+/// An edit of anything else in a container or unit, such as its user. Its values may be secret, so only the keys are
+/// named.
+pub(super) fn other_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> {
+    let fingerprint = |runtime: &Runtime, key: &str| runtime.other_keys.get(key).map(|hash| hash.value);
+    let mut keys: BTreeSet<&str> =
+        old.other_keys.keys().chain(new.other_keys.keys()).map(String::as_str).collect();
+    keys.retain(|key| fingerprint(old, key) != fingerprint(new, key));
+    if keys.is_empty() {
+        return None;
+    }
+    let span = keys.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
+    let names = ComparedValue::Text(Vec::from_iter(keys).join(", "));
+    let change =
+        Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
+    Some(change.action(Action::Restart).with_span(span))
 }

@@ -144,7 +144,15 @@ impl<'p> Mounts<'p> {
             MountSource::Volume(key) => {
                 let volume = self.project.resource("volumes", key);
                 let name = volume["name"].text().unwrap_or(key);
-                std::iter::once(name).chain(volume["driver_opts"]["device"].text()).cloned().collect()
+                // Compose prefixes the name of any other volume with that of the project.
+                let has_own_name = !volume["name"].is_null() || !volume["external"].is_null();
+                let project = if has_own_name { None } else { self.project.name.as_ref() };
+                project
+                    .into_iter()
+                    .chain([name])
+                    .chain(volume["driver_opts"]["device"].text())
+                    .cloned()
+                    .collect()
             }
             _ => Vec::new(),
         }

@@ -19,6 +19,8 @@ const RESOURCE_SECTIONS: [&str; 3] = ["volumes", "configs", "secrets"];
 
 #[derive(Default)]
 pub(super) struct Project {
+    /// Its `name`. Without one, it is named after its directory.
+    pub name: Option<MappedText>,
     pub services: BTreeMap<String, Service>,
     pub budget: Budget,
     /// Top-level volumes, configs and secrets, by section and name.
@@ -174,6 +176,12 @@ impl Project {
             }
             for entry in self.interpolate(&document["include"], scope)?.items() {
                 self.include(entry, scope, loader)?;
+            }
+            // An included file does not name the project.
+            if scope.depth == 0
+                && let Some(name) = self.interpolate(&document["name"], scope)?.text()
+            {
+                self.name = Some(name.clone());
             }
             for section in RESOURCE_SECTIONS {
                 for (name, overlay) in self.interpolate(&document[section], scope)?.entries() {

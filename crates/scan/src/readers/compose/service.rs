@@ -13,9 +13,37 @@ use super::project::{Project, Service};
 use crate::process::{Container, Environment, ExecProbe, shell};
 use crate::readers::dockerfile::Build;
 use crate::readers::variables::{LimitExceeded, VALUE_OVERHEAD_BYTES};
-use crate::readers::{dockerfile, parse_binary_size};
+use crate::readers::{dockerfile, other_keys, parse_binary_size};
 use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
+
+/// The keys of a service that become a part of its server or its runtime, or that do not change its container.
+const INTERPRETED: [&str; 24] = [
+    "build",
+    "command",
+    "configs",
+    "depends_on",
+    "deploy.replicas",
+    "deploy.resources.limits.memory",
+    "entrypoint",
+    "env_file",
+    "environment",
+    "extends",
+    "image",
+    "mem_limit",
+    "network_mode",
+    "ports",
+    "profiles",
+    "pull_policy",
+    "read_only",
+    "scale",
+    "secrets",
+    "tmpfs",
+    "ulimits.nofile",
+    "volumes",
+    "volumes_from",
+    "working_dir",
+];
 
 impl Service {
     pub(super) fn is_disposable_database(&self) -> bool {
@@ -61,6 +89,7 @@ impl Service {
         set_command(&self.definition, &mut container);
         set_health_check(&self.definition["healthcheck"], &mut container);
         set_limits(&self.definition, &mut container);
+        other_keys::add_mapping(&mut container.runtime, &self.definition, &INTERPRETED);
         network::configure(self, links, &mut container);
         mounts.add_to(&mut container, self, loader);
         for hook in self.definition["post_start"].items() {

@@ -8,7 +8,7 @@ use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
 use super::network::container_port;
 use super::pod::Pod;
 use crate::process::{Container, Environment, ExecProbe};
-use crate::readers::scale_decimal;
+use crate::readers::{other_keys, scale_decimal};
 use crate::yaml::Yaml;
 
 const PROBES: [(&str, ProbeKind); 3] = [
@@ -17,18 +17,35 @@ const PROBES: [(&str, ProbeKind); 3] = [
     ("startupProbe", ProbeKind::Startup),
 ];
 
+/// The keys that become a part of a server or its runtime.
+const INTERPRETED_IN_POD: [&str; 4] = ["containers", "hostNetwork", "initContainers", "volumes"];
+const INTERPRETED_IN_CONTAINER: [&str; 9] = [
+    "args",
+    "command",
+    "env",
+    "envFrom",
+    "image",
+    "resources.limits.memory",
+    "securityContext.readOnlyRootFilesystem",
+    "volumeMounts",
+    "workingDir",
+];
+
 impl Pod<'_> {
     pub(super) fn runtime(&self, container: &Yaml) -> Runtime {
         let read_only = &container["securityContext"]["readOnlyRootFilesystem"];
         let restarts = self.spec["restartPolicy"].as_str() != Some("Never");
-        Runtime {
+        let mut runtime = Runtime {
             workload: Some(Spanned::new(self.kind, self.workload.yaml["kind"].span)),
             replicas: self.replicas(),
             network: self.network_mode(),
             auto_restart: restarts.then_some(self.workload.yaml["kind"].span),
             read_only_root: read_only.is_true().then_some(read_only.span),
             ..with_limits(&container["resources"])
-        }
+        };
+        other_keys::add_mapping(&mut runtime, self.spec, &INTERPRETED_IN_POD);
+        other_keys::add_mapping(&mut runtime, container, &INTERPRETED_IN_CONTAINER);
+        runtime
     }
 
     pub(super) fn add_probes(&self, yaml: &Yaml, container: &mut Container) {

@@ -6,7 +6,7 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType};
 
 use super::unit::Unit;
-use crate::readers::parse_binary_size;
+use crate::readers::{other_keys, parse_binary_size};
 
 /// Each key with the directory that its paths are relative to.
 const WRITABLE_PATHS: [(&str, &str, Storage); 8] = [
@@ -18,6 +18,18 @@ const WRITABLE_PATHS: [(&str, &str, Storage); 8] = [
     ("LogsDirectory", "/var/log", Storage::Persistent),
     ("ConfigurationDirectory", "/etc", Storage::Persistent),
     ("RuntimeDirectory", "/run", Storage::Memory),
+];
+
+/// Besides those, the keys that become a part of the server or its runtime.
+const INTERPRETED: [&str; 8] = [
+    "Environment",
+    "EnvironmentFile",
+    "ExecStart",
+    "LimitNOFILE",
+    "MemoryLimit",
+    "MemoryMax",
+    "PrivateNetwork",
+    "WorkingDirectory",
 ];
 
 impl Unit {
@@ -37,6 +49,11 @@ impl Unit {
             unit_type: Some(self.unit_type().unwrap_or(Spanned::new(UnitType::Simple, exec_start))),
             ..Runtime::default()
         };
+        for (key, assignment) in self.assignments() {
+            if !INTERPRETED.contains(&key) && WRITABLE_PATHS.iter().all(|(writable, ..)| *writable != key) {
+                other_keys::add(&mut runtime, key, assignment.value.as_str(), assignment.span);
+            }
+        }
         // An unknown path may make anything writable.
         if WRITABLE_PATHS.iter().flat_map(|(key, ..)| self.words(key)).all(|path| path.known().is_some()) {
             runtime.read_only_root = strict.or_else(|| self.enabled("DynamicUser")).map(|flag| flag.span);

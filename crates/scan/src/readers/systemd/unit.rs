@@ -55,6 +55,11 @@ impl Unit {
         all.rsplit(|assignment| assignment.value.is_empty()).next().unwrap_or_default().to_vec()
     }
 
+    /// Every key with each of its assignments, in the order of the files.
+    pub(super) fn assignments(&self) -> impl Iterator<Item = (&str, &Assignment)> {
+        self.assignments.iter().map(|assignment| (assignment.key.as_str(), assignment))
+    }
+
     pub(super) fn last(&self, key: &str) -> Option<&Assignment> {
         self.all(key).pop()
     }

@@ -1,0 +1,43 @@
+//! Fingerprints of the parts of a container or unit that no reader interprets, so that `diff` still sees an edit.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::runtime::Runtime;
+
+use crate::yaml::Yaml;
+
+/// Far more than any real container has. Aliases let a small file repeat a huge tree for each of many containers.
+const MAX_VALUES: usize = 2000;
+
+/// Records every scalar of a mapping. `interpreted` has the dotted paths of those that are compared in another way.
+pub(super) fn add_mapping(runtime: &mut Runtime, mapping: &Yaml, interpreted: &[&str]) {
+    let mut budget = MAX_VALUES;
+    for (key, value) in mapping.entries().iter().take(MAX_VALUES).filter(|(key, _)| !key.starts_with("x-")) {
+        let mut pending = vec![(key.to_string(), value)];
+        while budget > 0
+            && let Some((path, value)) = pending.pop()
+        {
+            budget -= 1;
+            if interpreted.contains(&path.as_str()) {
+                continue;
+            }
+            if let Some(text) = value.as_str() {
+                add(runtime, key, (&path, text), key.span());
+            }
+            let fields =
+                value.entries().iter().map(|(name, field)| (format!("{path}.{}", name.as_str()), field));
+            let items =
+                value.items().iter().enumerate().map(|(index, item)| (format!("{path}.{index}"), item));
+            pending.extend(fields.chain(items).take(budget));
+        }
+    }
+}
+
+/// Adds a value to the fingerprint of a key. The order of the values does not matter.
+pub(super) fn add(runtime: &mut Runtime, key: &str, value: impl Hash, span: Span) {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    let fingerprint = runtime.other_keys.entry(key.to_owned()).or_insert(Spanned::new(0, span));
+    fingerprint.value = fingerprint.value.wrapping_add(hasher.finish());
+}
