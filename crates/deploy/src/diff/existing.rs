@@ -11,6 +11,7 @@ use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use super::runtime::{RuntimePart, other_keys_change};
 use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
 use crate::change::hazards::ENABLE_AOF_FIRST;
+use crate::change::managed::replacement;
 use crate::change::wording::HIDDEN_NAME;
 use crate::change::{Action, Change, ComparedValue, Subject};
 
@@ -28,6 +29,9 @@ pub struct ImportedSide {
 pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) -> Diff<'m> {
     let compare_nodes = |old_node: &AnyNode<'m>, node: &AnyNode<'m>| {
         let changes = match (old.server(old_node), new.server(node)) {
+            (Some(old), Some(new)) if old.namespace() != new.namespace() => {
+                vec![replacement("it moves to another namespace", new.server.declaration.span)]
+            }
             (Some(old), Some(new)) => server_changes(&old, &new),
             (Some(_), None) => return nodes::removed(*old_node),
             (None, Some(_)) => return nodes::added(*node),
@@ -48,6 +52,15 @@ pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) ->
     for (_, change) in &mut diff.deployments {
         (change.action, change.span) = (None, None);
     }
+    // A replacement is about a deployment as a whole, as it is for a spec.
+    let is_replaced =
+        |entry: &mut NodeDiff<'_>| entry.changes.iter().any(|change| change.subject == Subject::Replacement);
+    let mut replaced = BTreeMap::new();
+    for mut entry in diff.nodes.extract_if(.., is_replaced) {
+        replaced.extend(entry.changes.pop().map(|change| (entry.node.group_dir(), change)));
+    }
+    diff.deployments.extend(replaced);
+    diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
     diff
 }
 
@@ -145,6 +158,11 @@ impl ImportedServer<'_> {
 
     fn runtime(&self) -> Option<(&Runtime, &Sources)> {
         Some((self.server.runtime.as_ref()?, self.sources()))
+    }
+
+    /// Volumes and Services do not move to another Kubernetes namespace.
+    fn namespace(&self) -> &str {
+        self.server.runtime.as_ref().and_then(|runtime| runtime.namespace.as_deref()).unwrap_or("default")
     }
 
     /// Where a user is named in its declarations. The spans are not resolved.

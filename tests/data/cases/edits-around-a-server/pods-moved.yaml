@@ -1,0 +1,9 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: cache, namespace: store }
+spec:
+  replicas: 3
+  template:
+    spec:
+      containers:
+        - { name: redis, image: "redis:7.4" }
