@@ -130,7 +130,7 @@ fn no_edit_is_understated() {
         ("+@read +@write +@connection -@dangerous", "-@dangerous +@read +@write +@connection", "gains "),
         (
             "port = 7000\nhosts = [\"a\", \"b\", \"c\"]",
-            "port = 7000\nhosts = [\"c\", \"a\", \"b\"]",
+            "port = 7000\nhosts = [\"c\", \"a\", \"a\"]",
             "catalog: move ",
         ),
         (
