@@ -69,6 +69,11 @@ pub(super) fn describe_nodes(nodes: &[EffectiveConfig<'_>]) -> String {
     format!("{} of {servers}", quoted_list(&names))
 }
 
+/// Whether the servers run in cluster mode. A single server's file shows that too, although it shows no shards.
+pub(super) fn is_cluster_enabled(deployment: &Deployment) -> bool {
+    deployment.in_cluster() || deployment.configs().any(|server| server.bool_equals("cluster-enabled", true))
+}
+
 /// The declared purpose, if it is one whose data cannot be recomputed: a store or a queue.
 pub(super) fn durable_purpose(deployment: &Deployment) -> Option<Spanned<Purpose>> {
     deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache)

@@ -5,6 +5,7 @@ use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue};
 use cachewright_servers::catalog::{DirectiveGroup, SettingOwner, directive};
 use cachewright_servers::value::Value;
 
+use crate::nodes::is_cluster_enabled;
 use crate::rule;
 
 rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
@@ -50,25 +51,21 @@ struct NoEffect {
 
 fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     let directive = setting.directive?;
-    if !servers.in_cluster() {
-        let is_cluster =
-            servers.nodes.iter().any(|node| servers.config_for(node).bool_equals("cluster-enabled", true));
+    if !is_cluster_enabled(servers) {
         let is_cluster_setting =
             directive.group == DirectiveGroup::Cluster && directive.owner == SettingOwner::Operator;
-        return (is_cluster_setting && !is_cluster && directive.name != "cluster-enabled").then_some(
-            NoEffect {
-                reason: "it is not a cluster",
-                help: match directive.name {
-                    "cluster-replica-no-failover" => Some(Help::new(
-                        "use the setting that Sentinel reads",
-                        Suggestion::set("replica-priority", 0),
-                    )),
-                    "cluster-databases" => Some("write `databases` instead".into()),
-                    _ => None,
-                },
-                note: None,
+        return (is_cluster_setting && directive.name != "cluster-enabled").then_some(NoEffect {
+            reason: "it is not a cluster",
+            help: match directive.name {
+                "cluster-replica-no-failover" => Some(Help::new(
+                    "use the setting that Sentinel reads",
+                    Suggestion::set("replica-priority", 0),
+                )),
+                "cluster-databases" => Some("write `databases` instead".into()),
+                _ => None,
             },
-        );
+            note: None,
+        });
     }
     match directive.name {
         "replica-priority" => Some(NoEffect {

@@ -6,7 +6,7 @@ use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::value::{Value, runtime_value};
 
-use crate::nodes::group_by_span;
+use crate::nodes::{group_by_span, is_cluster_enabled};
 use crate::rule;
 
 rule!("many-databases", group: Settings, level: Warning, enabled: ByDefault, needs: Settings);
@@ -59,8 +59,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Whether this rule reports the directive `name` when it is set to `number`. Lets other rules avoid a duplicate.
 pub(super) fn reports_database_count(servers: &Deployment, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
-    let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), &servers.target);
-    let ignored = name == "cluster-databases" && !servers.in_cluster();
+    let effective =
+        runtime_value(name, &Value::Integer(number), is_cluster_enabled(servers), &servers.target);
+    let ignored = name == "cluster-databases" && !is_cluster_enabled(servers);
     let threshold = limits(servers).into_iter().find(|limit| limit.name == name).map(|limit| limit.threshold);
     !ignored && effective == Value::Integer(number) && threshold.is_some_and(|threshold| number >= threshold)
 }

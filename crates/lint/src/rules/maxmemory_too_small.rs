@@ -5,7 +5,7 @@ use cachewright_model::sizing::footprint::shards;
 use cachewright_model::{Deployment, EffectiveConfig, Model};
 use cachewright_servers::value::format_size_rounded;
 
-use crate::nodes::matching_nodes;
+use crate::nodes::{is_cluster_enabled, matching_nodes};
 use crate::rule;
 
 rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings | Roles);
@@ -51,7 +51,8 @@ struct MemoryShortfall {
 
 fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
     let limit = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    let baseline = if server.deployment.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
+    let baseline =
+        if is_cluster_enabled(server.deployment) { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
     let backlog = if has_replicas { server.bytes("repl-backlog-size").unwrap_or(0) } else { 0 };
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }

@@ -92,6 +92,7 @@ fn only_certain_errors_are_reported() {
         ("requirepass a\naclfile /missing.acl\n", "partly-checked a.conf:2"),
         ("maxmemory-policy allkeys-lru\nmaxmemory 1gb 2\n", "invalid-value a.conf:2"),
         ("bind 10.0.0.1\nprotected-mode no\nrequirepass \"a\n", "syntax a.conf:3"),
+        ("cluster-enabled yes\nreplica-priority 0\n", "ineffective-setting a.conf:2"),
         ("port REDIS_PORT\n", "partly-checked a.conf:1"),
         // Redis 6.0 accepts these.
         ("maxmemory 2 # gb\n", "invalid-value a.conf:1"),
