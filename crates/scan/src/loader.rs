@@ -19,7 +19,7 @@ pub struct Stack {
     pub caches: Vec<ManagedCache>,
     /// What the readers found wrong, such as invalid YAML.
     pub diagnostics: Diagnostics,
-    /// Compose files that were left out, because they are used instead of one that was read.
+    /// Files that were left out, because they are used instead of a Compose project that was read.
     pub alternatives: Vec<PathBuf>,
 }
 

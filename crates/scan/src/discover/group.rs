@@ -160,6 +160,20 @@ pub(crate) fn remove_alternatives(stacks: &mut Vec<(Group, Stack)>) -> Vec<PathB
             kept.push(index);
         }
     }
+    // A configuration file beside a project that none of its services mounts is a leftover, or is for another setup.
+    for (index, (group, stack)) in stacks.iter().enumerate() {
+        let is_replaced_by = |project: &usize| {
+            let (project, containers) = &stacks[*project];
+            parent(project.name()) == parent(group.name())
+                && stack
+                    .servers
+                    .iter()
+                    .all(|file| containers.servers.iter().any(|other| other.kind == file.kind))
+        };
+        if group.format() == InputFormat::Conf && !group.is_named() && kept.iter().any(is_replaced_by) {
+            removed.insert(index);
+        }
+    }
     let files =
         |index: &usize| stacks[*index].0.inputs.iter().map(|input| input.path.clone()).collect::<Vec<_>>();
     let used: BTreeSet<PathBuf> = kept.iter().flat_map(files).collect();

@@ -58,7 +58,12 @@ pub(crate) fn target_for_import(
 ) -> Result<Target, ImportError> {
     let check = ServerCheck::new(sources, server, today);
     let release = stated_release(server, requested).unwrap_or_else(|| {
-        let best = check.run_best(&Candidates::new(server).all(), Certainty::Assumed).choice.release;
+        // An image without a version runs a current release, whatever its files were written for.
+        let is_current = server.runtime.iter().any(|runtime| runtime.image.is_some())
+            && !check.has_unknown(&UnknownScope::Version);
+        let candidates = Candidates::new(server);
+        let releases = if is_current { candidates.current } else { candidates.all() };
+        let best = check.run_best(&releases, Certainty::Assumed).choice.release;
         minor(best).map_or(best, |minor| Release { versions: minor.range, ..best })
     });
     if unsupported_error(release, server).is_some() {

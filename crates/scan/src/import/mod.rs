@@ -95,7 +95,8 @@ pub fn import(
             generate(name, stack, ImportedSecrets::default(), Some(&obstacles), release, today)?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
             let input = check_stack(stack, release, today);
-            imported.notes.extend(notes::only_in_input(&input, &imported.compiled));
+            let repaired = notes::only_in_input(&input, &imported);
+            imported.notes.extend(repaired);
             return Ok(imported.with_notes_on_top());
         }
     }
@@ -173,8 +174,10 @@ fn generate(
         notes.push(Note::warning("`version` is a guess: correct it, or import again with `--version`"));
     }
     for path in &stack.alternatives {
-        let message =
-            format!("{} is an alternative to another Compose file: import it separately", path.display());
+        let message = format!(
+            "{} is an alternative to the Compose project that was read: import it separately",
+            path.display()
+        );
         notes.push(Note::warning(message));
     }
 

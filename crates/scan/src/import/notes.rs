@@ -9,6 +9,7 @@ use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{Setting, UnknownScope};
 
+use super::ImportedSpec;
 use super::lines::{LineOutcome, LineReport};
 use super::rendered::Rendered;
 use crate::{ConfigKind, ImportedInstance, ImportedSecrets, Stack};
@@ -103,10 +104,12 @@ pub(super) fn from_check(compiled: &Compiled) -> impl Iterator<Item = Note> {
 }
 
 /// The errors and security findings of the input that the spec does not reproduce, such as a replica's wrong port. The
-/// running servers still have them. Invalid lines have their own notes.
-pub(super) fn only_in_input(input: &Compiled, spec: &Compiled) -> Vec<Note> {
-    let mut notes = Vec::new();
-    for finding in input.diagnostics.iter().filter(|finding| finding.rule.is_lint()) {
+/// running servers still have them.
+pub(super) fn only_in_input(input: &Compiled, imported: &ImportedSpec) -> Vec<Note> {
+    let (spec, mut notes) = (&imported.compiled, Vec::new());
+    // Invalid lines that are left out have their own notes.
+    let reports_lines = imported.notes.iter().any(|note| note.severity == Severity::Error);
+    for finding in input.diagnostics.iter().filter(|finding| finding.rule.is_lint() || !reports_lines) {
         let is_serious = finding.level == Level::Error || finding.rule.has_tag(Tag::Review);
         if is_serious
             && spec.diagnostics.iter().all(|other| other.rule != finding.rule)
