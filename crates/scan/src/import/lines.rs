@@ -81,6 +81,8 @@ pub enum LineOutcome {
     Generated,
     #[strum(to_string = "added by the spec")]
     Added,
+    #[strum(to_string = "new on this primary: all servers of a deployment have the same users")]
+    Widened,
     #[strum(to_string = "changed: the spec derives another value from {0}")]
     Rederived(Derivation),
     #[strum(to_string = "left out: only Debian's start script reads it")]
@@ -115,6 +117,7 @@ impl LineOutcome {
             | Self::Generated => None,
             Self::Added | Self::Rederived(_) | Self::WrapperOnly | Self::Provided => Some(Severity::Warning),
             Self::Different
+            | Self::Widened
             | Self::Unsupported
             | Self::Unknown
             | Self::Rejected

@@ -65,6 +65,7 @@ pub(super) fn differences(lines: &[LineReport]) -> impl Iterator<Item = Note> {
         let (verb, names) = (if names.len() == 1 { "is" } else { "are" }, names.join("`, `"));
         let message = match outcome {
             LineOutcome::Added => format!("the spec adds `{names}`"),
+            LineOutcome::Widened => format!("a login is added: `{names}` {verb} {outcome}"),
             _ if is_lost_login => format!("a login is lost: `{names}` {verb} {outcome}"),
             _ => format!("`{names}` {verb} {outcome}"),
         };

@@ -36,6 +36,13 @@ impl Rendered<'_> {
         deployment.is_server().then(|| [host, deployment.replication_port(node).to_string()])
     }
 
+    /// Whether it starts as a primary.
+    pub(super) fn is_primary(&self) -> bool {
+        let AnyNode { deployment, node } = self.node;
+        let index = deployment.nodes.iter().position(|other| other.id == node.id);
+        index.is_some_and(|index| deployment.topology.primary_and_shard(index).0 == index)
+    }
+
     /// Whether the rendered files have a line for the setting or user.
     pub(super) fn has(&self, key: &LineKey) -> bool {
         match key {

@@ -23,6 +23,9 @@ type NodeSettings = (String, RawTable);
 struct RecordNodes {
     has_replicas: bool,
     nodes: Vec<NodeSettings>,
+    /// The indexes of the primaries and of the replicas that declare users.
+    primaries_with_users: Vec<usize>,
+    replicas_with_users: Vec<usize>,
 }
 
 pub(super) fn add_settings(
@@ -34,18 +37,26 @@ pub(super) fn add_settings(
     let mut records: BTreeMap<[&str; 2], RecordNodes> = BTreeMap::new();
     for ((section, name, id), index) in &draft.nodes {
         let Some(node) = skeleton.get(index) else { continue };
-        let RecordNodes { has_replicas, nodes } = records.entry([section, name]).or_default();
-        nodes.push((id.clone(), differing_settings(&instances[*index], &originals[*index], node)));
+        let record = records.entry([section, name]).or_default();
+        record.nodes.push((id.clone(), differing_settings(&instances[*index], &originals[*index], node)));
         if node.node.deployment.is_server() {
-            *has_replicas = node.node.deployment.has_replicas();
-            // A deployment has the same users on all nodes.
-            for (user, entry) in &instances[*index].users.entries {
-                let record = with_joined_rules(entry.value.value.clone());
-                set_path_with_span(&mut draft.root, &[section, name, "users", user], record, entry.key_span);
+            record.has_replicas = node.node.deployment.has_replicas();
+            match (instances[*index].users.entries.is_empty(), node.is_primary()) {
+                (true, _) => {}
+                (false, true) => record.primaries_with_users.push(*index),
+                (false, false) => record.replicas_with_users.push(*index),
             }
         }
     }
-    for ([section, name], RecordNodes { has_replicas, mut nodes }) in records {
+    for ([section, name], record) in records {
+        let RecordNodes { has_replicas, mut nodes, primaries_with_users, replicas_with_users } = record;
+        // A deployment has the same users on all nodes, so a user of a replica would be able to write.
+        let with_users =
+            if primaries_with_users.is_empty() { replicas_with_users } else { primaries_with_users };
+        for (user, entry) in with_users.into_iter().flat_map(|index| &instances[index].users.entries) {
+            let record = with_joined_rules(entry.value.value.clone());
+            set_path_with_span(&mut draft.root, &[section, name, "users", user], record, entry.key_span);
+        }
         if has_replicas {
             share_replica_login(&mut nodes);
             if let Some(password) = take_replication_password(&mut nodes) {

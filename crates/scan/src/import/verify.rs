@@ -132,8 +132,10 @@ fn other_differences(original: &Original<'_>, node: &Rendered<'_>) -> Vec<(LineK
     keys.remove(&LineKey::Setting(SettingKey::Setting("aclfile".to_owned())));
     keys.retain(|key| !original.spans.contains_key(key));
     let default_user = LineKey::User(DEFAULT_USER.to_owned());
-    let outcome = |key: &LineKey| {
-        if *key == default_user || !node.has(key) { LineOutcome::Different } else { LineOutcome::Added }
+    let outcome = |key: &LineKey| match key {
+        _ if *key == default_user || !node.has(key) => LineOutcome::Different,
+        LineKey::User(_) if node.is_primary() => LineOutcome::Widened,
+        _ => LineOutcome::Added,
     };
     keys.iter().map(|key| (key.clone(), outcome(key))).collect()
 }
