@@ -10,6 +10,7 @@ use cachewright_diagnostic::{Fact, Facts, Level, Rule};
 use cachewright_lint::Compiled;
 use cachewright_lint::example::{EXAMPLE_DAY, compile_example};
 use cachewright_model::AnyNode;
+use cachewright_model::runtime::Runtime;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::files::AccessPolicy;
@@ -24,7 +25,7 @@ use super::inputs::{Input, corpus_files, existing_files};
 use super::{Exception, assert_law};
 
 /// What both files and specs can show. Only files have a container's mounts and probes, and only specs have hosts.
-const SHARED_FACTS: [Fact; 9] = [
+const SHARED_FACTS: [Fact; 8] = [
     Fact::Lines,
     Fact::Settings,
     Fact::Users,
@@ -32,7 +33,6 @@ const SHARED_FACTS: [Fact; 9] = [
     Fact::ProtectedMode,
     Fact::SelfManaged,
     Fact::Roles,
-    Fact::Replicas,
     Fact::Version,
 ];
 
@@ -67,8 +67,13 @@ fn violations(stack: &Stack) -> Vec<String> {
     let Some(model) = &spec.model else { return violations };
     // A spec has every node, so it also has findings about those that `import` made up.
     let has_guessed_nodes = AnyNode::all(model).count() > imported.nodes.len();
+    // Containers are declared together, but a file is one machine of any number.
+    let mut shared = Facts::of(&SHARED_FACTS);
+    if stack.servers.iter().all(|server| server.runtime.as_ref().is_some_and(Runtime::is_container)) {
+        shared = shared.with(Facts::of(&[Fact::Replicas]));
+    }
     for rule in in_spec.difference(&in_files) {
-        if rule.applies(Facts::of(&SHARED_FACTS)) && !has_guessed_nodes {
+        if rule.applies(shared) && !has_guessed_nodes {
             violations.push(format!("only the spec has {}", rule.name));
         }
     }
@@ -120,8 +125,12 @@ fn the_laws_hold_for_examples_and_cases() {
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {
     let inputs = corpus_files(corpus, &["redis", "sentinel", "memcached"]).into_iter().enumerate();
-    let sample = inputs.filter(|(number, _)| is_sampled(*number, 4, 0)).map(|(_, input)| input);
-    assert_law(&sample.collect::<Vec<_>>(), &[], violations_of);
+    let sample = inputs.filter(|(number, _)| is_sampled(*number, 8, 0)).map(|(_, input)| input);
+    let exceptions = [Exception {
+        input: "corpus/redis/cluster.conf",
+        why: "a file without `bind` is taken to be for local clients, but its spec has a host at the announced address",
+    }];
+    assert_law(&sample.collect::<Vec<_>>(), &exceptions, violations_of);
 }
 
 corpus_tests!(

@@ -22,6 +22,7 @@ use cachewright_servers::catalog::Release;
 
 pub use self::release::stated_release;
 pub(crate) use self::release::target_for_import;
+pub(crate) use self::server::STOCK_LINES;
 use self::server::{ServerCheck, ServerResult};
 use crate::{ExistingServer, Stack};
 

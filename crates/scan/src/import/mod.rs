@@ -28,13 +28,14 @@ use cachewright_model::spec::raw::RawTable;
 use cachewright_model::spec::{Date, Layers, MemoryFiles};
 use cachewright_servers::catalog::{Modules, Release, Target, directive};
 
+use self::lines::LineOutcome;
 pub(crate) use self::lines::LineReport;
 pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
 use self::original::Original;
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
-use super::existing::{check_stack, stated_release, target_for_import};
+use super::existing::{STOCK_LINES, check_stack, stated_release, target_for_import};
 use crate::{ConfigKind, ExistingServer, ImportedInstance, ImportedSecrets, Stack, build_skeleton};
 
 /// Why no spec can be generated for the server in a file.
@@ -158,6 +159,9 @@ fn generate(
     for (instance, index) in instances.iter_mut().zip(&stack_indexes) {
         let mut original = Original::read(instance, sources);
         platform::withhold_provided(instance, &mut original);
+        if obstacles.is_some() {
+            withhold_stock_lines(&mut original);
+        }
         let withheld: Vec<Span> =
             original.withheld.keys().flat_map(|key| original.spans[key].clone()).collect();
         instance.withhold(&withheld, sources);
@@ -221,6 +225,15 @@ fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut V
         notes.push(Note::at(Severity::Warning, sources, instances[index].server.declaration.span, message));
     }
     resolver
+}
+
+/// They change nothing, and `check` only overlooks them in a server's own file.
+fn withhold_stock_lines(original: &mut Original<'_>) {
+    for (key, spans) in &original.spans {
+        if spans.iter().all(|span| STOCK_LINES.contains(&original.sources.line(*span))) {
+            original.withheld.insert(key.clone(), LineOutcome::Redundant);
+        }
+    }
 }
 
 fn target(

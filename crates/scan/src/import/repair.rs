@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Fact, Level, Owner, Rule, Sources, Span, Tag, builtin};
+use cachewright_diagnostic::{Diagnostic, Level, Owner, Rule, Sources, Span, Tag, builtin};
 use cachewright_model::spec::Date;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 
@@ -28,7 +28,7 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
         }
         if draft.root == before {
             for error in diagnostics.iter().filter(|found| found.level == Level::Error) {
-                soften_guessed_login(draft, error);
+                soften_guessed(draft, error);
             }
         }
         if draft.root == before {
@@ -49,19 +49,19 @@ pub(super) fn repair(draft: &mut SpecDraft, sources: &Sources, today: Date) -> B
     allowed
 }
 
-/// The logins of a primary that is not in the input are unknown. Opening it to its peers would be a dangerous guess, so
-/// the finding stays, as a warning.
-fn soften_guessed_login(draft: &mut SpecDraft, error: &Diagnostic) {
-    let is_about_logins =
-        error.rule.is_lint() && error.rule.needs.iter().any(|facts| facts.has(Fact::SharedLogins));
-    let guessed = draft.guessed.iter().find(|(_, name)| error.owner == Some(Owner::Deployment(name.clone())));
-    let Some((section, name)) = guessed.filter(|_| is_about_logins) else { return };
-    for (key, value) in [("level", "warn"), ("reason", "its primary was not imported")] {
-        set_path(
-            &mut draft.root,
-            &[section, name, "lints", error.rule.name, key],
-            RawValue::Text(value.to_owned()),
-        );
+/// An error that rests on a guess about servers that are not in the input stays, as a warning. To fix it instead would
+/// take a dangerous guess, such as that an unseen primary is open to its peers.
+fn soften_guessed(draft: &mut SpecDraft, error: &Diagnostic) {
+    let Some(Owner::Deployment(owner)) = &error.owner else { return };
+    let Some(((section, name), fact)) = draft.guessed.iter().find(|((_, name), _)| name == owner) else {
+        return;
+    };
+    if !error.rule.is_lint() || !error.rule.needs.iter().any(|facts| facts.has(*fact)) {
+        return;
+    }
+    for (key, value) in [("level", "warn"), ("reason", "its peers were not imported")] {
+        let value = RawValue::Text(value.to_owned());
+        set_path(&mut draft.root, &[section, name, "lints", error.rule.name, key], value);
     }
 }
 
