@@ -182,6 +182,10 @@ fn passwords_only_in(account: &Account, other: &Account) -> Vec<Password> {
 fn only_in(account: &Account, other: &Account, is_blocked: &IsBlocked<'_>) -> Vec<AclRule> {
     let missing = |selector: &AclSelector, other: &AclSelector| {
         let mut rules = missing_commands(selector, other, is_blocked);
+        // Another version may know more of them.
+        if selector.dialect().is_same_version(other.dialect()) {
+            rules.extend(selector.unknown_grants_beyond(other));
+        }
         rules.extend(missing_scope(selector, other));
         rules
     };
@@ -376,6 +380,9 @@ mod tests {
             ("%R~a %W~a", "~a", ["", "", ""]),
             ("+@read -get", "-get +@read", ["+get", "", ""]),
             ("+select|0", "+select|0 +select|1", ["+select|1", "", ""]),
+            ("+graph.query", "+graph.delete +@graph", ["+graph.delete +@graph", "+graph.query", ""]),
+            ("+@all", "+@all -graph.delete", ["", "+graph.delete", ""]),
+            ("+graph.query -@all", "+graph.query -graph.query", ["", "", ""]),
             ("~a:b:*", "~a:*", ["~a:*", "", ""]),
             ("~*", "~a:*", ["", "~*", "~a:*"]),
             ("~a", "%R~a", ["", "%W~a", ""]),

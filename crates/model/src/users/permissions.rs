@@ -52,6 +52,11 @@ pub struct AclSelector {
     commands: CommandSet,
     /// Commands that are only allowed with a certain first argument.
     allowed_first_args: BTreeSet<(String, String)>,
+    /// The rules since the last `+@all` or `-@all` for commands and categories that the catalog lacks, such as those of
+    /// modules.
+    unknown_rules: Vec<AclRule>,
+    /// Whether those start as allowed, as after `+@all`.
+    allows_unknown: bool,
     context: AclContext,
 }
 
@@ -116,6 +121,8 @@ impl AclSelector {
             databases: None,
             commands: CommandSet::default(),
             allowed_first_args: BTreeSet::new(),
+            unknown_rules: Vec::new(),
+            allows_unknown: false,
             context: context.clone(),
         }
     }
@@ -206,7 +213,39 @@ impl AclSelector {
         (self.all_keys, keys, channels, self.databases.clone(), self.allowed_first_args.clone())
     }
 
+    /// The commands and categories outside the catalog that this allows and `other` does not, as the rules that grant
+    /// them. Which commands such a category has is not known, so each name stands for itself.
+    pub(super) fn unknown_grants_beyond(&self, other: &AclSelector) -> Vec<AclRule> {
+        let allows = |selector: &AclSelector, grant: &AclRule| {
+            let last = selector.unknown_rules.iter().rfind(|rule| as_grant(rule) == *grant);
+            last.map_or(selector.allows_unknown, |rule| rule == grant)
+        };
+        let mut grants = Vec::new();
+        for grant in self.unknown_rules.iter().chain(&other.unknown_rules).map(as_grant) {
+            if allows(self, &grant) && !allows(other, &grant) && !grants.contains(&grant) {
+                grants.push(grant);
+            }
+        }
+        grants
+    }
+
+    fn record_unknown(&mut self, rule: &AclRule) {
+        let is_unknown = match rule {
+            AclRule::AllCommands | AclRule::NoCommands => {
+                self.allows_unknown = *rule == AclRule::AllCommands;
+                return self.unknown_rules.clear();
+            }
+            AclRule::Command { name, .. } => acl::command(self.context.dialect.catalog, name, None).is_none(),
+            AclRule::Category { name, .. } => acl::category(self.context.dialect.catalog, name).is_none(),
+            _ => false,
+        };
+        if is_unknown {
+            self.unknown_rules.push(rule.clone());
+        }
+    }
+
     fn apply(&mut self, rule: &AclRule) {
+        self.record_unknown(rule);
         match rule {
             AclRule::AllKeys => (self.all_keys, self.keys) = (true, Vec::new()),
             AclRule::ResetKeys => (self.all_keys, self.keys) = (false, Vec::new()),
@@ -281,6 +320,15 @@ impl AclSelector {
             self.commands.remove(index);
         }
     }
+}
+
+/// The same rule with `+` instead of `-`.
+fn as_grant(rule: &AclRule) -> AclRule {
+    let mut grant = rule.clone();
+    if let AclRule::Command { allow, .. } | AclRule::Category { allow, .. } = &mut grant {
+        *allow = true;
+    }
+    grant
 }
 
 #[cfg(test)]

@@ -79,6 +79,7 @@ fn commands(rules: &[AclRule]) -> Option<String> {
         match rule {
             AclRule::Command { name, sub: Some(sub), .. } => names.push(format!("{name}|{sub}")),
             AclRule::Command { name, sub: None, .. } => names.push(name.clone()),
+            AclRule::Category { name, .. } => names.push(format!("@{name}")),
             _ => {}
         }
     }
@@ -96,7 +97,7 @@ fn commands(rules: &[AclRule]) -> Option<String> {
 /// The keys, channels, databases and selectors among the rules.
 fn scope(rules: &[AclRule], except: &[AclRule]) -> Option<String> {
     let describe = |rule: &AclRule| match rule {
-        AclRule::Command { .. } => None,
+        AclRule::Command { .. } | AclRule::Category { .. } => None,
         AclRule::AllKeys => Some("all keys".to_owned()),
         AclRule::AllChannels => Some("all channels".to_owned()),
         AclRule::AllDatabases => Some("all databases".to_owned()),
