@@ -23,6 +23,7 @@
 //! - [`select`], `fleet`, `login`, `route`: which nodes to query, at which address, and as which user.
 //! - `connection`, `tls`, `query`: one connection, and a pipeline of requests on it. `command_log` logs them for `-v`.
 //! - `server_state`, `sentinel`, [`memcached`]: what each kind of server is asked.
+//! - `config`: turns their replies into a [`ServerConfig`](cachewright_model::ServerConfig).
 //! - `observed`, `identity`, `refusals`: the parsed replies.
 //! - `discover`: servers without a spec, and their peers.
 //! - `reading`, `keys`: counters and key samples, for `analyze`.
