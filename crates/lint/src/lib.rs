@@ -43,7 +43,6 @@
 //! | [`fix`] | applies safe fixes in memory, and checks the result again |
 //! | [`conf`] | validates a whole redis.conf or sentinel.conf, in the order in which a server reads it |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
-//! | `passwords` | finds passwords in files that are not specs, so that excerpts can mask them |
 //! | `gaps` | what keeps a rule that applies from running |
 //! | `access`, `failover`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
 //!
