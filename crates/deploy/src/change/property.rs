@@ -35,6 +35,7 @@ impl fmt::Display for PropertyValue<'_> {
             Self::Count(count) => write!(f, "{count}"),
             Self::Id(id) => write!(f, "{id}"),
             Self::Port(port) => write!(f, "{port}"),
+            Self::Days(1) => f.write_str("1 day"),
             Self::Days(days) => write!(f, "{days} days"),
             Self::Name(name) => f.write_str(name),
             Self::Cluster(is_cluster) => f.write_str(if is_cluster { "cluster" } else { "no cluster" }),
