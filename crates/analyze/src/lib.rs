@@ -9,8 +9,9 @@
 //! 1. [`measure`] takes two readings of each server, and samples keys in between, when [`sampling`] says so.
 //!    All queries go through it. The result is a [`MeasuredNode`] for each server.
 //! 2. [`analyze`] turns these into one [`Analysis`] for each deployment, with a [`NodeAnalysis`] for each
-//!    node. It runs the `rules`, computes `metrics`, sums up memory (`usage`, `patterns`), and predicts the
-//!    hit rate (`hit_rate`, `replay`). `suggestions` withholds advice that `check` would report.
+//!    node. It finds their roles and links (`set`), runs the `rules`, computes `metrics`, sums up memory
+//!    (`usage`, `patterns`), and predicts the hit rate (`hit_rate`, `replay`). `suggestions` withholds advice
+//!    that `check` would report.
 //! 3. [`report`] formats the result.
 //!
 //! [`graph`] draws the topology. [`keyspaces`] proposes keyspaces from sampled keys, and [`design`] from a
