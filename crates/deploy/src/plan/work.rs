@@ -115,9 +115,14 @@ impl Work {
         risk.take_if(|risk| risk.risk == Risk::Lockout && is_internal_user && is_derived && !is_default_user);
 
         // Risky changes to a user, and a new `requirepass`, can take access away. They wait until replicas
-        // and sentinels use the new login.
+        // and sentinels use the new login. A user that cannot log in has no clients to lose, but the server replays
+        // its append-only file with the permissions of `default`, so that also waits for the settings.
+        let only_loses = change.access.as_ref().is_some_and(|access| {
+            let gains_login = access.enabled == Some(true) || !access.added_passwords.is_empty();
+            !access.lost.is_empty() && access.gained.is_empty() && !gains_login
+        });
         let phase = match (subject, &change.hazard) {
-            (Subject::User(_), None) => Phase::Grant,
+            (Subject::User(_), None) if !only_loses => Phase::Grant,
             (Subject::User(_), _) => Phase::Revoke,
             _ if setting == "requirepass" => Phase::Revoke,
             _ => Phase::Configure,

@@ -146,3 +146,10 @@ fn no_edit_is_understated() {
         assert!(text.contains(expected), "{new}:\n{text}");
     }
 }
+
+#[test]
+fn the_default_user_keeps_its_permissions_while_the_append_only_file_is_on() {
+    let text = report(OLD, &OLD.replace("appendonly = true", "appendonly = false"), DiffFormat::Human);
+    let step = |words: &str| text.find(words).unwrap_or_else(|| panic!("no `{words}`:\n{text}"));
+    assert!(step("set appendonly to no") < step("revoke old access of user default"), "{text}");
+}
