@@ -96,14 +96,17 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         let is_part = |change: &Change| property.settings().iter().any(|name| change.is_setting(name));
         let of_settings =
             of_config.iter().filter(|change| is_part(change)).find_map(|change| change.hazard.clone());
-        // A service reports the property, so its settings are only our reading of it.
-        if is_reported {
+        let [live, wanted] = [old, new].map(|cache| property::value(cache.deployment, property));
+        let (live, span) = (live.map(|(value, _)| value), wanted.and_then(|(_, span)| span));
+        let wanted = wanted.map(|(value, _)| value);
+        // Nobody wrote these settings: they are our reading of what a service reports, or follow from a new node type.
+        let replaces_settings = is_reported || property == Property::NodeType && live != wanted;
+        if replaces_settings {
             of_config.retain(|change| !is_part(change));
         }
-        let Some((wanted, span)) = property::value(new.deployment, property) else { continue };
+        let Some(wanted) = wanted else { continue };
         let subject =
             if property == Property::Version { Subject::Version } else { Subject::Runtime(property.name()) };
-        let live = property::value(old.deployment, property).map(|(value, _)| value);
         if is_unknown(property.name()) {
             changes.push(Change::unreadable(subject, NOT_REPORTED));
         } else if live.as_ref() != Some(&wanted) {
@@ -118,7 +121,7 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
             };
             let hazard = match of_settings {
                 // The change of the setting has it already.
-                Some(_) if !is_reported => None,
+                Some(_) if !replaces_settings => None,
                 Some(hazard) => Some(hazard),
                 None => property_hazard(property, old.deployment, new.deployment),
             };
