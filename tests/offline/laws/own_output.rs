@@ -19,6 +19,17 @@ const EXCEPTIONS: &[Exception] = &[
     Exception { input: "rules/crashing-statistics", why: "no file of memcached on a host has its version" },
     Exception { input: "rules/tiny-slab-chunks", why: "no file of memcached on a host has its version" },
     Exception { input: "rules/too-many-workers", why: "the finding is about the CPUs of the host" },
+    Exception { input: "rules/shared-file", why: "the files do not show which servers share a host" },
+    Exception {
+        input: "rules/few-sentinels",
+        why: "the files of hosts do not show that there are no others",
+    },
+    Exception { input: "rules/short-backlog", why: "the write rate is only in the spec" },
+    Exception { input: "rules/replica-buffer-too-small", why: "the write rate is only in the spec" },
+    Exception {
+        input: "rules/uncovered-keyspace",
+        why: "without keyspaces, the same mistake is `undone-rule`",
+    },
     Exception { input: "rules/ignored-requirepass", why: "the ACL file is not rendered, so it is unknown" },
     Exception { input: "rules/unseen-include", why: "the included file is not rendered, so it is unknown" },
 ];
@@ -96,6 +107,7 @@ fn violations(input: &Input) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "is slow: run scripts/test"]
 fn the_output_of_a_spec_has_its_findings() {
     let numbered = specs().into_iter().enumerate();
     let inputs: Vec<Input> =

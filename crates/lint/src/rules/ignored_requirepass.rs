@@ -1,7 +1,7 @@
 //! Detects a `requirepass` that has no effect because ACL rules define the default user.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, Model, Node, Origin, Setting};
+use cachewright_model::{Deployment, Model, Node, Origin, Setting, User};
 
 use crate::access::{default_user, has_invalid_users, is_non_empty};
 use crate::rule;
@@ -18,6 +18,11 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let password = deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting))?;
     let span = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
+    // One secret for both is the usual way to keep tools that read `requirepass` working, and they rotate together.
+    let own = default_user(deployment).and_then(User::plain_password);
+    if deployment.declares_users() && own.is_some() && own == password.secret() {
+        return None;
+    }
     let is_explicit =
         |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
     if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
@@ -42,9 +47,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let inherits_password = user.derived_from.is_some()
         && !deployment.declares_users()
         && deployment.shared_settings.get("requirepass").is_some_and(|shared| shared.value == password.value);
-    // One secret for both is the usual way to keep tools that read `requirepass` working, and they rotate together.
-    let has_same_secret = user.plain_password().is_some_and(|own| password.secret() == Some(own));
-    if inherits_password || has_same_secret || matches!(password.origin, Origin::Derived(..)) {
+    if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
     let title = format!("`requirepass` of `{name}` has no effect: the default user has its own ACL rules");
