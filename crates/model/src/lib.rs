@@ -65,6 +65,7 @@
 //!
 //! # Platforms
 //!
+//! `platform.rs` has the [`Capabilities`] of each platform, from `schemas/platforms.toml`.
 //! `lower/platform.rs` gives each node in a container or on a managed service a host of its own, so that other code can
 //! treat all nodes the same. `lower/managed.rs` translates settings into the parameters of a managed service.
 //!
