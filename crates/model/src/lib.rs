@@ -62,6 +62,7 @@
 //!
 //! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
+//! [`Knowledge`] lists the facts that an input shows, which decides the rules that run.
 //!
 //! # Platforms
 //!
