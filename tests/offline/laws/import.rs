@@ -113,6 +113,18 @@ fn the_laws_hold_for_examples_and_cases() {
         Exception { input: "cases/published-sentinel/compose.yaml", why: UNPUBLISHED },
         Exception { input: "cases/manifest-mistakes/external.yaml", why: UNPUBLISHED },
         Exception {
+            input: "cases/memcached-above-nofile/compose.yaml",
+            why: "the containers of a spec have no limit on open files; a note says so",
+        },
+        Exception {
+            input: "cases/replicas-cut-off/compose.yaml",
+            why: "a spec has no values of passwords that could differ, and announces its own addresses; notes say so",
+        },
+        Exception {
+            input: "cases/bind-loopback-in-container/compose.yaml",
+            why: "it moves to a host so as not to widen `bind`, and there local clients can reach it",
+        },
+        Exception {
             input: "cases/chart-primary-restarts-empty/compose.yaml",
             why: "it moves to hosts, where start.sh protects the replicas, but other machines can connect",
         },

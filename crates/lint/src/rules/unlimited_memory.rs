@@ -24,7 +24,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// Whether a server has no limit, although its purpose or policy needs one.
 pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
     let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
-    server.bytes("maxmemory") == Some(0) && (is_cache_or_queue || eviction_policy(server).is_some())
+    let is_killed_at_limit = deployment.platform().has_containers()
+        && deployment.spec.container.iter().any(|container| container.memory.is_some());
+    server.bytes("maxmemory") == Some(0)
+        && (is_cache_or_queue || is_killed_at_limit || eviction_policy(server).is_some())
 }
 
 fn purpose(deployment: &Deployment) -> Option<Purpose> {
@@ -47,6 +50,9 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
             format!(
                 "the queue `{name}` has no `maxmemory`: if its workers stop, it grows until the machine runs out of memory"
             )
+        }
+        None if purpose(deployment) != Some(Purpose::Cache) => {
+            format!("`{name}` has no `maxmemory`, so it is killed when it reaches the limit of its container")
         }
         None => {
             format!("the cache `{name}` has no `maxmemory` and grows until the machine runs out of memory")

@@ -282,3 +282,21 @@ fn only_a_headless_service_leads_to_ports_that_it_does_not_list() {
         assert_eq!(rules, [expected], "{manifests}");
     }
 }
+
+#[test]
+fn a_name_can_reach_another_network_through_a_proxy_or_a_second_key() {
+    for (more, expected) in [
+        ("", "wrong-primary"),
+        ("  proxy: {image: haproxy, networks: {a: {}, b: {aliases: [main]}}}\n", ""),
+        ("networks: {a: {name: shared}, b: {name: shared}}\n", ""),
+    ] {
+        // The server splits the one argument.
+        let compose = format!(
+            "services:\n  main: {{image: redis:7.4, networks: [a]}}\n  \
+             copy: {{image: redis:7.4, command: [--replicaof, main 6379], networks: [b]}}\n{more}"
+        );
+        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
+        let rules: Vec<_> = found.iter().map(|diagnostic| diagnostic.rule.name).collect();
+        assert_eq!(rules.join(" "), expected, "{compose}");
+    }
+}

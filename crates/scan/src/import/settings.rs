@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawTable, RawValue};
 use cachewright_model::{Derivation, SettingKey, UnknownScope};
 use cachewright_servers::catalog;
@@ -94,7 +95,9 @@ fn differing_settings(
             }
             "dir" => {
                 // A sentinel has no data, and its usual `dir /tmp` is no place for its working file.
+                // Containers on the host's network become neighbors on one host, but each had a file system of its own.
                 if server.kind != ConfigKind::Sentinel
+                    && instance.endpoint.network != Network::DockerHost
                     && as_text(&value).is_some_and(|dir| dir.starts_with('/'))
                 {
                     settings.set("data-dir", value, span);

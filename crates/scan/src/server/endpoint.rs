@@ -26,15 +26,15 @@ impl ExistingServer {
                 listen.iter().flat_map(|list| list.split([' ', ','])).map(str::to_owned).collect();
             return endpoint;
         }
-        let bind = self.last_line(&["bind"]).into_iter().flat_map(|(_, line)| &line.args);
-        endpoint.bind = bind.map(|arg| arg.to_string_lossy().trim_start_matches('-').to_owned()).collect();
+        let bind = self.last_line(&["bind"]).map(|(_, line)| words(&line.args)).unwrap_or_default();
+        endpoint.bind = bind.iter().map(|address| address.trim_start_matches('-').to_owned()).collect();
         endpoint.ports = self.open_ports();
         if kind == NodeKind::Sentinel {
             let announced = self.sentinel_lines("announce-ip").last().and_then(|(_, args)| args.first());
             endpoint.announced_host = announced.map(text).filter(|host| !host.is_empty());
             for (span, args) in self.sentinel_lines("monitor") {
                 if let [name, host, port, _quorum] = args
-                    && let Some(address) = address(host, port)
+                    && let Some(address) = address(&text(host), &text(port))
                 {
                     endpoint.monitored.insert(text(name), Spanned::new(address, span));
                 }
@@ -47,7 +47,7 @@ impl ExistingServer {
         let announced_port = self.last_value(&["replica-announce-port", "slave-announce-port"]);
         endpoint.announced_port = announced_port.and_then(|port| port.parse().ok());
         if let Some((source, line)) = self.last_line(&["replicaof", "slaveof"])
-            && let [host, port] = line.args.as_slice()
+            && let [host, port] = words(&line.args).as_slice()
         {
             let span = Sources::span(source, line.span().range());
             endpoint.replicaof = address(host, port).map(|address| Spanned::new(address, span));
@@ -95,7 +95,15 @@ fn text(arg: &Arg) -> String {
     arg.to_string_lossy().into_owned()
 }
 
+/// Since 7.0, servers split a single argument of a directive that takes several, as in `--replicaof "main 6379"`.
+fn words(args: &[Arg]) -> Vec<String> {
+    match args {
+        [only] => text(only).split_whitespace().map(str::to_owned).collect(),
+        _ => args.iter().map(text).collect(),
+    }
+}
+
 /// `None` for `replicaof no one`.
-fn address(host: &Arg, port: &Arg) -> Option<Address> {
-    Some(Address { host: text(host), port: text(port).parse().ok()? })
+fn address(host: &str, port: &str) -> Option<Address> {
+    Some(Address { host: host.to_owned(), port: port.parse().ok()? })
 }

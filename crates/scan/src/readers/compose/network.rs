@@ -20,6 +20,8 @@ pub(super) struct Links<'p> {
     aliases: BTreeMap<&'p str, Vec<&'p str>>,
     /// Those whose network another service joins, with that `network_mode`.
     joined: BTreeMap<&'p str, (&'p Service, Span)>,
+    /// The networks that each service is on. Empty if they are unknown.
+    networks: BTreeMap<&'p str, Vec<String>>,
 }
 
 impl<'p> Links<'p> {
@@ -33,6 +35,16 @@ impl<'p> Links<'p> {
             }
             if let Some(owner) = joined_service(definition).and_then(|name| project.services.get(name)) {
                 links.joined.insert(owner.name.as_str(), (owner, definition["network_mode"].span));
+            }
+        }
+        let mut users: BTreeMap<String, usize> = BTreeMap::new();
+        for address in project.services.values().flat_map(|service| addresses(service, &links)) {
+            *users.entry(address).or_default() += 1;
+        }
+        for service in project.services.values() {
+            // A proxy can answer to a server's name on networks that the server is not on.
+            if addresses(service, &links).iter().all(|address| users[address] == 1) {
+                links.networks.insert(service.name.as_str(), networks(&service.definition, project));
             }
         }
         links
@@ -49,7 +61,7 @@ pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Co
     let mode = owner.definition["network_mode"].text().and_then(network_mode);
     container.runtime.network = mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
     container.addresses = addresses(owner, links);
-    container.runtime.networks = networks(&owner.definition);
+    container.runtime.networks = links.networks.get(owner.name.as_str()).cloned().unwrap_or_default();
     container.runtime.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
     // Docker ignores `ports` on the host's network.
     if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
@@ -80,14 +92,22 @@ fn addresses(Service { name, definition, .. }: &Service, links: &Links<'_>) -> V
 }
 
 /// Empty if they are unknown.
-fn networks(definition: &Yaml) -> Vec<String> {
+fn networks(definition: &Yaml, project: &Project) -> Vec<String> {
+    // Two keys can stand for one network.
+    let name = |key: &str| {
+        let network = project.resource("networks", key);
+        match network["name"].text().or(network["external"]["name"].text()) {
+            Some(name) => name.known().map(str::to_owned),
+            None => Some(key.to_owned()),
+        }
+    };
     if !definition["network_mode"].is_null() {
         return Vec::new();
     }
     if definition["networks"].is_null() {
-        return vec!["default".to_owned()];
+        return name("default").into_iter().collect();
     }
-    let names = definition["networks"].entries().iter().map(|(name, _)| name.known().map(str::to_owned));
+    let names = definition["networks"].entries().iter().map(|(key, _)| name(key.known()?));
     names.collect::<Option<_>>().unwrap_or_default()
 }
 

@@ -15,7 +15,7 @@ use crate::readers::variables::{Budget, LimitExceeded, MAX_DEPTH, VALUE_OVERHEAD
 use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError, loader};
 
-const RESOURCE_SECTIONS: [&str; 3] = ["volumes", "configs", "secrets"];
+const RESOURCE_SECTIONS: [&str; 4] = ["volumes", "configs", "secrets", "networks"];
 
 #[derive(Default)]
 pub(super) struct Project {
@@ -23,7 +23,7 @@ pub(super) struct Project {
     pub name: Option<MappedText>,
     pub services: BTreeMap<String, Service>,
     pub budget: Budget,
-    /// Top-level volumes, configs and secrets, by section and name.
+    /// Top-level volumes, configs, secrets and networks, by section and name.
     resources: BTreeMap<(&'static str, String), Yaml>,
     /// The directory that the paths in each file are relative to.
     dirs: BTreeMap<SourceId, PathBuf>,
