@@ -112,6 +112,12 @@ fn diff_hides_names_from_env_files_but_not_what_a_user_gains() {
 }
 
 #[test]
+fn a_password_that_is_taken_for_a_directive_is_not_shown() {
+    let compose = format!("{COMPOSE}    command: redis-server requirepass {CANARY}\n");
+    assert_hidden(&[("compose.yaml", &compose)], "unknown-directive", &[CANARY]);
+}
+
+#[test]
 fn a_finding_about_a_hidden_value_keeps_its_advice() {
     for (command, value, expected) in [
         ("--maxmemory $A\n    mem_limit: 1g", "2gb", "may store 2gb"),

@@ -15,7 +15,7 @@ use crate::{ExistingServer, Stack};
 /// With a number, it is valid as a file name, a host name, a user name and a command name.
 const PREFIX: &str = "HIDDEN";
 
-/// Whether text that a rule worked out would be wrong in the user's file.
+/// Whether text has a stand-in, and so would be wrong in the user's file.
 pub(crate) fn has_stand_in(text: &str) -> bool {
     text.to_ascii_uppercase().contains(PREFIX)
 }

@@ -13,7 +13,7 @@ use crate::Stack;
 use crate::conceal::has_stand_in;
 
 const STAND_IN_NOTE: &str =
-    "this may be a secret, so it is called HIDDEN: text from env files and Secrets is not shown";
+    "HIDDEN stands for text that may be a secret: a password, or text from an env file or a Secret";
 
 pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
     // Here, the same span still means the same cause. In the files, all lines of a Secret are at its key.
@@ -27,7 +27,10 @@ pub(crate) fn move_to_real_files(checked: &mut Compiled, stack: &Stack) {
             diagnostic.notation = Some(notation::for_finding(diagnostic, server, &stack.sources));
         }
         let is_in_config = |span: &Span| sources.get(span.source).is_mapped();
-        if diagnostic.span().filter(is_in_config).is_some_and(|span| has_stand_in(sources.slice(span))) {
+        let is_about_stand_in =
+            diagnostic.span().filter(is_in_config).is_some_and(|span| has_stand_in(sources.slice(span)));
+        // The note explains a word, so the reader must have seen that word.
+        if is_about_stand_in && has_stand_in(&diagnostic.title) {
             diagnostic.notes.push(STAND_IN_NOTE.to_owned());
         }
         let is_assumed = |row: &CheckedServer| {
