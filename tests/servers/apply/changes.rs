@@ -14,6 +14,11 @@ fn run_locally(dir: &Path, spec: &Path, args: &[&str]) -> Run {
     capture(command.arg(args[0]).arg(spec).args(&args[1..]))
 }
 
+/// Before 7.0, the users of the spec have all channels by default, so an upgrade takes those away.
+fn upgrade_risks(from: &Server) -> &'static str {
+    if from.catalog_version().major < 7 { "irreversible,lockout" } else { "irreversible" }
+}
+
 /// The oldest versions that can hand over the primary role.
 fn oldest() -> Vec<&'static Server> {
     Servers::get_each(&[(Engine::Redis, "6.2"), (Engine::Valkey, "8.0")])
@@ -93,7 +98,7 @@ fn heavy_a_sentinel_set_without_persistence_is_upgraded_and_gets_new_passwords()
         let mut site = Site::local(Spec::new(server, Topology::Sentinel));
         let writer = site.writer();
         site.spec.server = newest(server.engine);
-        site.apply("irreversible");
+        site.apply(upgrade_risks(server));
         let process = site.info("h1", "run_id");
         site.spec.secrets += 1;
         site.spec.set("hz", 20);
@@ -175,7 +180,7 @@ fn heavy_a_cluster_grows_is_upgraded_and_shrinks() {
         site.apply("");
         let primaries = site.primaries();
         site.spec.server = newest(server.engine);
-        site.apply("irreversible");
+        site.apply(upgrade_risks(server));
         assert_eq!(site.primaries(), primaries);
         site.spec.shards = 3;
         site.pin();

@@ -181,12 +181,15 @@ impl ChangedUser<'_> {
             return None;
         }
         let (note, is_lockout) = (prevention(&shown.lost), !shown.lost.is_empty());
+        // A plan has no row for this change, so the warning itself says what is lost.
+        let losses = AccessDifference { lost: shown.lost.clone(), ..AccessDifference::default() };
+        let warning = format!("with the new version, it {}", describe_edit(&losses));
         let access = AccessDifference { added_passwords: Vec::new(), removed_passwords: Vec::new(), ..shown };
         let change = self.change(display_rules(self.new), display_rules(self.old), access);
         if !is_lockout {
             return Some(change);
         }
-        Some(Change { note, hazard: Some(lockout(self.name, LOCKOUT)), ..change.action(Action::Restart) })
+        Some(Change { note, hazard: Some(lockout(self.name, &warning)), ..change.action(Action::Restart) })
     }
 
     /// Adding passwords disconnects no one, whatever else differs.
