@@ -65,7 +65,7 @@ fn a_replicated_set_with_sentinels_is_imported() {
     let sentinels = sentinels(server, &replicated_servers, "shop", 3, 2);
     let spec = import("sentinel", &sentinels[0]);
     assert!(spec.contains("maxmemory = \"64mb\""), "{spec}");
-    assert!(!spec.contains("-::*"), "{spec}");
+    assert!(!spec.contains("-::*") && !spec.contains("reinterpreted-value"), "{spec}");
     let from_the_primary = import("redis", &replicated_servers.primary);
     assert!(from_the_primary.contains("quorum = 2"), "{from_the_primary}");
 }

@@ -137,10 +137,9 @@ pub(super) fn parse_lines(
             Some(Misread::LineIgnored) => "an empty string does not change the value".to_owned(),
             _ => format!("it would use {}{milliseconds}", line.join(" ")),
         };
-        // In a spec, an empty value is how to do without one that would be derived. No line is rendered for it.
-        let turns_off = validation.misread() == Some(Misread::LineIgnored)
-            && directive.owner == SettingOwner::Ours
-            && raw.context.uses_spec_syntax();
+        // An empty value means none, which is also how a spec does without the derived one. No line is rendered for it.
+        let turns_off =
+            validation.misread() == Some(Misread::LineIgnored) && directive.owner == SettingOwner::Ours;
         if validation.misread().is_some() && !turns_off {
             raw.report_misread(&validation, span, unit, Some(note), diagnostics);
             misread_span = Some(span);
