@@ -82,8 +82,19 @@ pub struct Runtime {
     pub missing_dirs: Vec<(&'static str, PathBuf)>,
     /// Whether a `user` line or an ACL file declares the default user. The model of a sentinel does not show that.
     pub declares_default_user: bool,
+    /// Set if one of its volumes is named after its Compose project.
+    pub project: Option<ProjectName>,
     /// A hash of the value of each key that no other field covers, such as `user`. Only comparable within one run.
     pub other_keys: BTreeMap<String, Spanned<u64>>,
+}
+
+/// What a Compose project is named after.
+#[derive(Debug, Clone, Default)]
+pub struct ProjectName {
+    /// Its `name`.
+    pub declared: Option<MappedText>,
+    /// The name of its directory, which applies without a `name`.
+    pub directory: Option<String>,
 }
 
 impl Runtime {

@@ -40,6 +40,11 @@ pub(crate) trait RepositoryFiles {
 
     /// The files below a directory, as relative paths. `None` if it is not a readable directory.
     fn list_dir(&self, dir: &Path) -> Option<Vec<String>>;
+
+    /// The name of a directory, also of one that is given as `.`. `None` if it is not known.
+    fn dir_name(&self, dir: &Path) -> Option<String> {
+        Some(dir.file_name()?.to_string_lossy().into_owned())
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

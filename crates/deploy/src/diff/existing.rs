@@ -8,7 +8,7 @@ use cachewright_model::runtime::Runtime;
 use cachewright_model::{AnyNode, Checked, Model, ServerConfig};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 
-use super::runtime::{RuntimePart, other_keys_change};
+use super::runtime::{RuntimePart, other_keys_change, project_change};
 use super::{Diff, NodeDiff, ServerPair, diff_with, nodes};
 use crate::change::hazards::ENABLE_AOF_FIRST;
 use crate::change::managed::replacement;
@@ -39,7 +39,12 @@ pub(crate) fn diff_existing<'m>(old: &'m ImportedSide, new: &'m ImportedSide) ->
         };
         NodeDiff { node: *node, changes, reported: Vec::new() }
     };
-    let mut diff = diff_with(&old.model, &new.model, Vec::new(), &compare_nodes);
+    // Import names nodes after their addresses and roles, which an edit can change while the server stays.
+    let declaration = |model: &Model, node: &AnyNode<'m>| {
+        let side = if std::ptr::eq(model, &raw const *old.model) { old } else { new };
+        side.server(node).map_or_else(|| node.name(), |found| found.server.path().display().to_string())
+    };
+    let mut diff = diff_with(&old.model, &new.model, &declaration, Vec::new(), &compare_nodes);
     diff.nodes.retain(|entry| new.server(&entry.node).or(old.server(&entry.node)).is_some());
     for entry in &mut diff.nodes {
         let server = new.server(&entry.node);
@@ -79,6 +84,7 @@ fn server_changes(old: &ImportedServer<'_>, new: &ImportedServer<'_>) -> Vec<Cha
             .into_iter()
             .filter(|part| !(has_new_version && matches!(part, RuntimePart::Image)));
         changes.extend(parts.filter_map(|part| part.change(old, new)));
+        changes.extend(project_change(old, new));
         changes.extend(other_keys_change(old.0, new.0));
     }
     servers.sort(&mut changes);

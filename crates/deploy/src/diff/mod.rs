@@ -96,13 +96,15 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         servers.sort(&mut changes);
         NodeDiff { node: *new_node, changes, reported: servers.reported_changes() }
     };
-    diff_with(old.model, new.model, files::deployment_changes(&old_files, &new_files), &compare_nodes)
+    let deployment_files = files::deployment_changes(&old_files, &new_files);
+    diff_with(old.model, new.model, &|_, node| node.name(), deployment_files, &compare_nodes)
 }
 
-/// Pairs the nodes of two models, and compares them and their deployments.
+/// Pairs the nodes of two models, first by `identity`, and compares them and their deployments.
 fn diff_with<'m>(
     old: &'m Model,
     new: &'m Model,
+    identity: &nodes::MatchKey<'_, 'm>,
     deployment_files: Vec<(String, Change)>,
     compare_nodes: &dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m>,
 ) -> Diff<'m> {
@@ -116,7 +118,7 @@ fn diff_with<'m>(
         }
     }
 
-    let pairs = nodes::NodePairs::new(old, new, &settled);
+    let pairs = nodes::NodePairs::new(old, new, identity, &settled);
     let mut diff = Diff::default();
     diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare_nodes(old_node, new_node)));
     diff.nodes.retain(|entry| !entry.changes.is_empty());

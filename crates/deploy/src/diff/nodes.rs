@@ -14,12 +14,17 @@ pub(super) struct NodePairs<'m> {
 }
 
 /// Computes the key by which old and new nodes are paired.
-type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
+pub(super) type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
 impl<'m> NodePairs<'m> {
-    /// Matches by name, then by address and port, then by deployment and host. A server keeps its data when its name
-    /// or port changes. The groups in `skipped` are left out.
-    pub(super) fn new(old: &'m Model, new: &'m Model, skipped: &[String]) -> Self {
+    /// Matches by `identity`, then by name, then by address and port, then by deployment and host. A server keeps its
+    /// data when its name or port changes. The groups in `skipped` are left out.
+    pub(super) fn new(
+        old: &'m Model,
+        new: &'m Model,
+        identity: &MatchKey<'_, 'm>,
+        skipped: &[String],
+    ) -> Self {
         let nodes = |model| {
             AnyNode::all(model)
                 .filter(|node| skipped.is_empty() || !skipped.contains(&node.group_dir()))
@@ -30,7 +35,7 @@ impl<'m> NodePairs<'m> {
         let by_port = |model: &Model, node: &AnyNode<'m>| format!("{}:{}", address(model, node), port(node));
         let by_host =
             |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group_dir(), address(model, node));
-        let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
+        let keys: [&MatchKey<'_, 'm>; 4] = [identity, &by_name, &by_port, &by_host];
         let mut pairs = NodePairs { matched: Vec::new(), added: nodes(new), removed: nodes(old) };
         for key in keys {
             pairs.match_by(key, old, new);

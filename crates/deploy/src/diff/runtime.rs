@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{MappedText, Sources, Span, Spanned};
-use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, Storage};
+use cachewright_model::runtime::{NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage};
 
 use crate::change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
 
@@ -11,6 +11,8 @@ const DATA_MOVES: &str =
     "the server starts empty unless its data is in the new place: stop it, and copy the files";
 const PASSWORD_MAY_CHANGE: &str = "if this changes a password, make sure that all clients have the new one";
 const WIDER_REACH: &str = "more clients can reach the server; check who can, and that it needs a password";
+const OTHER_NETWORKS: &str =
+    "clients on a network that it leaves can no longer connect; check which networks they are on";
 const LOST_PORT: &str =
     "clients that use the old port or address can no longer connect; see who is connected";
 
@@ -26,6 +28,8 @@ pub(super) enum RuntimePart {
     Ports,
     Network,
     Volumes,
+    #[strum(serialize = "other mounts")]
+    OtherMounts,
     Tmpfs,
     #[strum(serialize = "read-only root")]
     ReadOnlyRoot,
@@ -35,13 +39,14 @@ pub(super) enum RuntimePart {
 type Side<'a> = (&'a Runtime, &'a Sources);
 
 impl RuntimePart {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Image,
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
         Self::Network,
         Self::Volumes,
+        Self::OtherMounts,
         Self::Tmpfs,
         Self::ReadOnlyRoot,
         Self::Secrets,
@@ -58,10 +63,20 @@ impl RuntimePart {
             return None;
         }
         let (before, after) = match (self.written(old), self.written(new)) {
+            // The place of a Service's port does not have both of its numbers.
+            (before, after) if before == after && matches!(self, Self::Ports) => {
+                (port_numbers(old.0), port_numbers(new.0))
+            }
             (before, after) if before == after => (ComparedValue::Unknown, ComparedValue::Unknown),
             different => different,
         };
-        let change = Change::new(self.subject(), ChangeClass::Changed, after, before).action(Action::Restart);
+        let change = Change::new(self.subject(), ChangeClass::Changed, after, before);
+        // The ports of a pod are those of its Services, which change without it.
+        let change = if matches!(self, Self::Ports) && new.0.platform.has_pods() {
+            change.action(Action::Manual("apply the Service".to_owned()))
+        } else {
+            change.action(Action::Restart)
+        };
         Some(match self {
             Self::Volumes => change.risky(Risk::DataLoss, DATA_MOVES),
             Self::Secrets => change.risky(Risk::Lockout, PASSWORD_MAY_CHANGE),
@@ -101,11 +116,16 @@ impl RuntimePart {
                 .filter(|network| network.value != NetworkMode::Shared)
                 .map(|network| Spanned::new(format!("{:?}", network.value), network.span))
                 .collect(),
-            Self::Volumes => mounts(Storage::Persistent)
-                .filter(|mount| !mount.is_single_file && !mount.is_read_only)
+            Self::Volumes | Self::OtherMounts => mounts(Storage::Persistent)
+                .filter(|mount| {
+                    (mount.is_single_file || mount.is_read_only) == matches!(self, Self::OtherMounts)
+                })
                 .flat_map(|mount| {
                     let path = Spanned::new(mount.path.display().to_string(), mount.span);
-                    mount.source.iter().map(text).chain([path])
+                    // `./data/` is the same directory as `./data`.
+                    let source =
+                        |name: &MappedText| Spanned::new(name.trim_end_matches('/').to_owned(), name.span());
+                    mount.source.iter().map(source).chain([path])
                 })
                 .collect(),
             Self::Tmpfs => mounts(Storage::Memory)
@@ -160,9 +180,46 @@ pub(super) fn other_keys_change(old: &Runtime, new: &Runtime) -> Option<Change> 
     if keys.is_empty() {
         return None;
     }
+    let leaves_network = keys.contains("networks") && old.other_keys.contains_key("networks");
     let span = keys.iter().find_map(|key| new.other_keys.get(*key)).map(|hash| hash.span);
     let names = ComparedValue::Text(Vec::from_iter(keys).join(", "));
     let change =
         Change::new(Subject::Runtime("other keys"), ChangeClass::Changed, names, ComparedValue::Unknown);
-    Some(change.action(Action::Restart).with_span(span))
+    let change = change.action(Action::Restart).with_span(span);
+    Some(if leaves_network { change.risky(None, OTHER_NETWORKS) } else { change })
+}
+
+/// Each as `PUBLISHED:TARGET`.
+fn port_numbers(runtime: &Runtime) -> ComparedValue {
+    let numbers = |port: &PublishedPort| match port.published {
+        Some(published) => format!("{published}:{}", port.target),
+        None => port.target.to_string(),
+    };
+    ComparedValue::Text(runtime.ports.iter().map(numbers).collect::<Vec<_>>().join(", "))
+}
+
+/// A Compose project with another name has other volumes. Two versions of a file are often in different directories, so
+/// a directory only counts against a `name`.
+pub(super) fn project_change(old: Side<'_>, new: Side<'_>) -> Option<Change> {
+    let (before, after) = (old.0.project.as_ref()?, new.0.project.as_ref()?);
+    let name = |project: &ProjectName| match &project.declared {
+        Some(name) => Some(name.as_str().to_owned()),
+        None => project.directory.as_ref().map(|directory| directory.to_lowercase()),
+    };
+    if before.declared.is_none() && after.declared.is_none() || name(before) == name(after) {
+        return None;
+    }
+    let written = |project: &ProjectName, sources: &Sources| match &project.declared {
+        Some(name) => ComparedValue::Text(sources.quote(name.span())),
+        None => ComparedValue::Absent,
+    };
+    let (live, wanted) = (written(before, old.1), written(after, new.1));
+    let change = Change::new(Subject::Runtime("project name"), ChangeClass::Changed, wanted, live);
+    let change = change.action(Action::Restart).with_span(after.declared.as_ref().map(MappedText::span));
+    Some(
+        change.risky(
+            Risk::DataLoss,
+            "its volumes get new names, so the server starts empty: copy the data first",
+        ),
+    )
 }

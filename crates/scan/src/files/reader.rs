@@ -289,6 +289,10 @@ pub(crate) struct ServerConfigReader<'a> {
 }
 
 impl RepositoryFiles for ServerConfigReader<'_> {
+    fn dir_name(&self, dir: &Path) -> Option<String> {
+        Some(self.reader.resolve(dir).ok()?.file_name()?.to_string_lossy().into_owned())
+    }
+
     fn read_as(&self, path: &Path, kind: FileKind) -> Result<String, ReadError> {
         if self.bytes_read.get() > MAX_INCLUDED_BYTES {
             let limit = MAX_INCLUDED_BYTES >> 20;

@@ -22,8 +22,9 @@ pub(super) fn add_mapping(runtime: &mut Runtime, mapping: &Yaml, interpreted: &[
             if interpreted.contains(&path.as_str()) {
                 continue;
             }
-            if let Some(text) = value.as_str() {
-                add(runtime, key, (&path, text), key.span());
+            // An entry without a value counts too: `networks` has one for each name.
+            if value.as_str().is_some() || value.is_null() && path.contains('.') {
+                add(runtime, key, (&path, value.as_str()), key.span());
             }
             let fields =
                 value.entries().iter().map(|(name, field)| (format!("{path}.{}", name.as_str()), field));

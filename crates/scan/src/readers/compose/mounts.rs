@@ -86,6 +86,13 @@ impl<'p> Mounts<'p> {
                     spec.span,
                 );
             }
+            // Compose prefixes the name of a volume with that of the project, unless it has a name of its own.
+            if let MountSource::Volume(key) = &spec.source {
+                let volume = self.project.resource("volumes", key);
+                if volume["name"].is_null() && volume["external"].is_null() {
+                    container.runtime.project = Some(self.project.name.clone());
+                }
+            }
             container.runtime.mounts.push(Mount {
                 path: path.clone(),
                 storage: self.storage(&spec.source),
@@ -144,15 +151,7 @@ impl<'p> Mounts<'p> {
             MountSource::Volume(key) => {
                 let volume = self.project.resource("volumes", key);
                 let name = volume["name"].text().unwrap_or(key);
-                // Compose prefixes the name of any other volume with that of the project.
-                let has_own_name = !volume["name"].is_null() || !volume["external"].is_null();
-                let project = if has_own_name { None } else { self.project.name.as_ref() };
-                project
-                    .into_iter()
-                    .chain([name])
-                    .chain(volume["driver_opts"]["device"].text())
-                    .cloned()
-                    .collect()
+                std::iter::once(name).chain(volume["driver_opts"]["device"].text()).cloned().collect()
             }
             _ => Vec::new(),
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use cachewright_diagnostic::{Diagnostic, MappedText, SourceId, Span, builtin};
+use cachewright_model::runtime::ProjectName;
 use cachewright_model::{Unknown, UnknownScope};
 
 use super::dotenv;
@@ -19,8 +20,7 @@ const RESOURCE_SECTIONS: [&str; 4] = ["volumes", "configs", "secrets", "networks
 
 #[derive(Default)]
 pub(super) struct Project {
-    /// Its `name`. Without one, it is named after its directory.
-    pub name: Option<MappedText>,
+    pub name: ProjectName,
     pub services: BTreeMap<String, Service>,
     pub budget: Budget,
     /// Top-level volumes, configs, secrets and networks, by section and name.
@@ -68,6 +68,7 @@ impl Project {
     pub(super) fn load(files: &[InputFile], loader: &mut Loader<'_>) -> Result<Self, LimitExceeded> {
         let mut project = Project::default();
         let Some(first) = files.first() else { return Ok(project) };
+        project.name.directory = loader.files.dir_name(first.dir());
         let start = first.text.span().shrink_to_start();
         let mut variables = Variables::default();
         variables.values.insert("PWD".to_owned(), MappedText::derived(".", start));
@@ -181,7 +182,7 @@ impl Project {
             if scope.depth == 0
                 && let Some(name) = self.interpolate(&document["name"], scope)?.text()
             {
-                self.name = Some(name.clone());
+                self.name.declared = Some(name.clone());
             }
             for section in RESOURCE_SECTIONS {
                 for (name, overlay) in self.interpolate(&document[section], scope)?.entries() {
