@@ -54,6 +54,8 @@ pub struct Runtime {
     pub probes: Vec<Probe>,
     /// What starts the server again after a crash, without anyone looking at it first.
     pub auto_restart: Option<Span>,
+    /// Whether a Compose profile, a Swarm constraint or an Ansible inventory decides where it runs, and if at all.
+    pub may_run_apart: bool,
     pub unit_type: Option<Spanned<UnitType>>,
     /// The server's working directory at start.
     pub working_dir: Option<PathBuf>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
-use cachewright_model::peers::Network;
+use cachewright_model::peers::{Network, Peer};
 use cachewright_model::{Deployment, HostId, Model, Node};
 
 use crate::rule;
@@ -151,10 +151,15 @@ fn diagnostic(
     let (span, related) =
         if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
     let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
-    // Compose profiles or Swarm constraints may keep two services apart, and flags may override a file.
-    let is_uncertain =
-        peer.is_some_and(|peer| matches!(peer.network(), Network::DockerHost | Network::Unknown));
-    if !is_one_server && is_uncertain {
+    let is_uncertain = |peer: &Peer| match peer.network() {
+        // Flags may override a file.
+        Network::Unknown => true,
+        Network::DockerHost => peer.runtime.as_ref().is_some_and(|runtime| runtime.may_run_apart),
+        _ => false,
+    };
+    let mut clashing =
+        model.peers.iter().filter(|peer| [first.node_span, other.node_span].contains(&peer.name.span));
+    if !is_one_server && clashing.any(is_uncertain) {
         diagnostic.level = Level::Warning;
     }
     if span != related {

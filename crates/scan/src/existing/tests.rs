@@ -134,6 +134,17 @@ fn files_are_only_shared_on_one_machine() {
 }
 
 #[test]
+fn a_port_clash_on_the_host_network_is_an_error_unless_the_services_may_run_apart() {
+    for (keys, is_error) in [("", true), (", profiles: [other]", false)] {
+        let service = "image: redis:8.2, network_mode: host, command: --bind 127.0.0.1";
+        let compose = format!("services:\n  a: {{{service}{keys}}}\n  b: {{{service}}}\n");
+        let found = check_example(&[("compose.yaml", &compose)]).diagnostics;
+        assert!(found.iter().any(|diagnostic| diagnostic.rule.name == "port-clash"), "{compose}");
+        assert_eq!(found.has_errors(), is_error, "{compose}");
+    }
+}
+
+#[test]
 fn sentinels_that_bind_one_address_fail_together() {
     let sentinel = |host, port| {
         format!("bind 10.0.0.{host}\nport {port}\nrequirepass s\nsentinel monitor m 10.0.0.1 6379 2\n")

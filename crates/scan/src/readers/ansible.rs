@@ -58,7 +58,12 @@ fn read_tasks(
                 "docker" | "docker_container" | "docker_swarm_service" | "podman_container"
                     if !is_stopped && !parameters["image"].is_null() =>
                 {
-                    compose::read_service(name.clone(), &to_service(parameters), file, loader)?
+                    let mut found =
+                        compose::read_service(name.clone(), &to_service(parameters), file, loader)?;
+                    for runtime in found.iter_mut().filter_map(|server| server.runtime.as_mut()) {
+                        runtime.may_run_apart = true;
+                    }
+                    found
                 }
                 "shell" => read_command(name, line.map(shell_command).unwrap_or_default(), loader),
                 "command" => {

@@ -263,6 +263,7 @@ fn set_limits(service: &Yaml, container: &mut Container) {
         matches!(policy.as_str(), "always" | "any" | "unless-stopped") || policy.starts_with("on-failure")
     };
     runtime.auto_restart = policy.filter(restarts).map(MappedText::span);
+    runtime.may_run_apart = !service["profiles"].is_null() || !service["deploy"]["placement"].is_null();
 }
 
 fn parse<T>(text: Option<&MappedText>, parser: impl Fn(&str) -> Option<T>) -> Option<Spanned<T>> {
