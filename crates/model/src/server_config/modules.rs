@@ -100,8 +100,10 @@ fn compare_running(running: &BTreeSet<String>, new: &ServerConfig) -> Vec<Module
         return declared.into_iter().map(missing).collect();
     }
     // An included file may load more.
-    let has_include = new.entry(&SettingKey::Setting("include".to_owned())).is_some();
-    let Some(bundled) = new.bundled_modules.as_ref().filter(|_| !has_include) else { return Vec::new() };
+    if new.entry(&SettingKey::Setting("include".to_owned())).is_some() {
+        return Vec::new();
+    }
+    let Some(bundled) = &new.bundled_modules else { return Vec::new() };
     match declared.len() + bundled.len() {
         0 => running.iter().cloned().map(lost).collect(),
         count if count < running.len() => vec![lost(Vec::from_iter(running.clone()).join(" or "))],

@@ -103,7 +103,7 @@ impl ServerConfig {
             self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
         }
         // With users, the service gets their passwords instead.
-        let requirepass = node.setting("requirepass").filter(|_| node.deployment.users.is_empty());
+        let requirepass = if node.deployment.users.is_empty() { node.setting("requirepass") } else { None };
         let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
             Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
             None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
