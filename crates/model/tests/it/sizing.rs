@@ -8,8 +8,8 @@ use crate::keyspace_data::{TYPES, Workload, start};
 const TOLERANCE: std::ops::Range<f64> = 0.9..1.1;
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn estimates_match_used_memory_for_every_type() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_estimates_match_used_memory_for_every_type() {
     let workloads = (0..TYPES.len() as u64).map(Workload::new);
     let workloads: Vec<_> = workloads.map(|workload| (workload.commands(false), workload)).collect();
     in_parallel(Servers::redis_and_valkey(), |server| {

@@ -22,8 +22,8 @@ struct Stats {
 }
 
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
+#[ignore = "is heavy: run scripts/test --faults"]
+fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
     let schema = Schema::new();
     let mut kinds: BTreeMap<&str, Stats> = BTreeMap::new();
     let mut mismatches = Vec::new();

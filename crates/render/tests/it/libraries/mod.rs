@@ -54,8 +54,8 @@ fn run_script(mut interpreter: Command, script: &str, url: &str) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn python_libraries_run_on_their_permissions() {
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_python_libraries_run_on_their_permissions() {
     for library in ["bullmq", "celery", "django", "rq"] {
         assert_permissions_suffice(library, |url| run_script(python(), &format!("use_{library}.py"), url));
     }

@@ -22,9 +22,23 @@ const MIN_CASES: usize = 10;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn the_parsers_agree() {
+fn the_parsers_agree_on_the_selected_servers() {
+    assert_parsers_agree(is_selected);
+}
+
+#[test]
+#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
+fn heavy_the_parsers_agree_on_the_other_servers() {
+    assert_parsers_agree(|server| !is_selected(server));
+}
+
+fn is_selected(server: &Server) -> bool {
+    Servers::selected().any(|selected| std::ptr::eq(selected, server))
+}
+
+fn assert_parsers_agree(is_tested: impl Fn(&Server) -> bool) {
     let mut disagreements = 0;
-    for (sample_offset, server) in servers().enumerate() {
+    for (sample_offset, server) in servers().enumerate().filter(|(_, server)| is_tested(server)) {
         let target = target(server);
         let lines = lines(server, &target, sample_offset);
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
