@@ -99,7 +99,7 @@ pub(crate) fn compare(old: &Deployment, new: &Deployment, old_side: OldSide<'_>)
         let [live, wanted] = [old, new].map(|cache| property::value(cache.deployment, property));
         let (live, span) = (live.map(|(value, _)| value), wanted.and_then(|(_, span)| span));
         let wanted = wanted.map(|(value, _)| value);
-        // Nobody wrote these settings: they are our reading of what a service reports, or follow from a new node type.
+        // These are not in the spec: they are our reading of what a service reports, or follow from a new node type.
         let replaces_settings = is_reported || property == Property::NodeType && live != wanted;
         if replaces_settings {
             of_config.retain(|change| !is_part(change));

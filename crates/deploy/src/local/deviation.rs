@@ -1,4 +1,4 @@
-//! Finds how the fleet of `up` differs from its spec, so that nobody relies on what only works on this machine.
+//! Finds how the fleet of `up` differs from its spec, so that users do not rely on what only works on this machine.
 //!
 //! It compares the two models, and does not ask `rewrite`. So a new kind of rewrite is reported without a change here.
 

@@ -134,7 +134,7 @@ impl<'a> ObservedSet<'a> {
         {
             return Some(member);
         }
-        // A primary that nobody follows may have restarted empty, while the replicas still wait for the real one.
+        // A primary without replicas may have restarted empty, while the replicas still wait for the real one.
         let silent = self.members.iter().filter(|member| self.role(&member.name).is_none());
         let awaited =
             silent.map(|member| (self.claim(member), member)).filter(|(claim, _)| claim.replicas > 0);

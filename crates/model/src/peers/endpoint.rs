@@ -1,4 +1,4 @@
-//! Where one server can be reached, from where, and whom it connects to.
+//! Where one server can be reached, from where, and which servers it connects to.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

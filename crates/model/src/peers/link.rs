@@ -159,8 +159,8 @@ impl Peers {
             // Nodes with and without a password are variants, of which only one kind is in use.
             let has_password = |peer: &Peer| peer.config().setting("requirepass").is_some();
             for &peer in &nodes {
-                let alike = nodes.iter().filter(|other| has_password(other) == has_password(peer));
-                if alike.map(|other| other.endpoint.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS {
+                let peers = nodes.iter().filter(|other| has_password(other) == has_password(peer));
+                if peers.map(|other| other.endpoint.copies).sum::<usize>() >= CLUSTER_WITH_REPLICAS {
                     links.push(Link {
                         client: peer,
                         server: peer,

@@ -19,7 +19,7 @@ pub struct Users {
     pub(super) accounts: BTreeMap<String, Result<Account, String>>,
     /// Why there may be more users than these.
     pub(super) incomplete: Option<String>,
-    /// The managed service that runs the server. It blocks some commands for everybody.
+    /// The managed service that runs the server. It blocks some commands for all users.
     pub(super) service: Option<&'static ManagedService>,
 }
 

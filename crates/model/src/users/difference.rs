@@ -122,7 +122,7 @@ pub fn compare_users<'u>(old: &'u Users, new: &'u Users) -> Vec<UserDifference<'
     differences
 }
 
-/// Whether nobody may run a command or subcommand, whatever the rules say.
+/// Whether a command or subcommand is blocked for all users, whatever the rules say.
 type IsBlocked<'a> = dyn Fn(&str, Option<&str>) -> bool + 'a;
 
 fn compare_accounts<'u>(

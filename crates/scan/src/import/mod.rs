@@ -215,7 +215,7 @@ fn generate(
     Ok(ImportedSpec { text: body, secrets, lines, notes, compiled, nodes, configs })
 }
 
-/// Finds out who connects to whom, and gives each primary the address that it is assumed to have.
+/// Resolves the links between servers, and gives each primary the address that it is assumed to have.
 fn link(instances: &mut [ImportedInstance<'_>], sources: &Sources, notes: &mut Vec<Note>) -> Resolver {
     let endpoints = instances.iter().map(|instance| instance.endpoint.clone()).collect();
     let resolver = Resolver::new(endpoints).with_assumptions();

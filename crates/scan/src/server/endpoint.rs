@@ -1,4 +1,4 @@
-//! What a server's lines say about where it listens and whom it connects to.
+//! What a server's lines say about where it listens and which servers it connects to.
 
 use cachewright_diagnostic::{Sources, Spanned};
 use cachewright_model::peers::{Address, ClusterKey, Endpoint};
